@@ -8,11 +8,12 @@ use protocols::clock::{
     AnyClock, Clock, ClockKind, HybridClock, HybridTime, LamportClock, LamportTime, Timestamp,
     Timestamping, VectorClock, VectorTime,
 };
-use protocols::link::AssumedLink;
+use protocols::link::{AssumedLink, IdentityLink};
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::property::CheckResult;
 use sim_core::kernel::random::Delay;
 use sim_core::sim::{Action, Fault, FaultDuration, Setup, Sim, Trigger};
+use spec::clock::Request;
 
 /// A clock that ignores received timestamps and counts only local events.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -84,14 +85,14 @@ fn violated_properties<C: Clock>(clock: C, lag: SimDuration) -> Vec<&'static str
     }
     let mut sim = Sim::new(setup, |_| {
         Timestamping::new(clock.clone())
-            .over(Basic::<_, Perfect>::new())
+            .over(IdentityLink::new().beside(Basic::<_, Perfect>::new()))
             .over(AssumedLink::new())
     });
     for (at, node, payload) in [(100, 0, 1), (200, 1, 2), (200, 2, 3), (300, 0, 4)] {
         sim.request(
             SimDuration::from_millis(at),
             NodeId(node),
-            Broadcast(payload),
+            Request::Multicast(Broadcast(payload)),
         );
     }
     // The replies are concurrent, and a plain multicast has no total order.

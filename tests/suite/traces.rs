@@ -82,7 +82,7 @@ fn trace_bytes_are_platform_independent() {
     hasher.write_bytes(&bytes);
     assert_eq!(
         (run.fingerprint, bytes.len(), hasher.finish()),
-        (0xc8f9_ce17_1681_7f73, 16_788, 0x45e6_6002_e8e3_0832),
+        (0xc8f9_ce17_1681_7f73, 16_788, 0x8274_6fc0_312f_d6b3),
     );
 }
 

@@ -266,6 +266,7 @@ impl RunReport<'_> {
         let outcomes = [
             (counters.received, "received"),
             (counters.to_crashed, "sent to a crashed node"),
+            (counters.from_crashed, "queued at a crashed node"),
             (counters.lost, "lost"),
             (counters.partitioned, "partitioned"),
             (counters.held, "held"),

@@ -12,9 +12,9 @@ use sim_core::kernel::id::{MsgId, NodeId};
 /// of messages. Sequence numbers above a gap are stored individually until the gap closes. Origins with no messages use
 /// no memory.
 ///
-/// If an origin resets its sequence numbers when it restarts, include the incarnation in the key type `K`.
+/// The key `K` identifies a sequence. By default, it is an origin and its incarnation.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct SeenSet<K = NodeId>(Repr<K>);
+pub struct SeenSet<K = (NodeId, u32)>(Repr<K>);
 
 /// The representation of the set. In large simulations, most processes receive messages in order from a single origin,
 /// so that case does not allocate.
@@ -49,13 +49,13 @@ impl SeenSet {
     /// Inserts a message ID. Returns `true` if it was not already present.
     #[inline]
     pub fn insert(&mut self, id: MsgId) -> bool {
-        self.insert_from(id.origin, id.seq)
+        self.insert_from((id.origin, id.incarnation), id.seq)
     }
 
     /// Returns whether the set contains `id`. The reserved sequence number `u32::MAX` always counts as present.
     #[must_use]
     pub fn contains(&self, id: MsgId) -> bool {
-        self.contains_from(id.origin, id.seq)
+        self.contains_from((id.origin, id.incarnation), id.seq)
     }
 }
 
@@ -227,10 +227,7 @@ mod tests {
     #[test]
     fn out_of_order_inserts_advance_watermark() {
         let mut seen = SeenSet::new();
-        let id = |origin, seq| MsgId {
-            origin: NodeId(origin),
-            seq,
-        };
+        let id = |origin, seq| MsgId::new(NodeId(origin), seq);
         for seq in [3, 0, 2, 5, 1] {
             assert!(!seen.contains(id(1, seq)));
             assert!(seen.insert(id(1, seq)), "{seq} is new");
@@ -238,7 +235,7 @@ mod tests {
             assert!(!seen.insert(id(1, seq)), "{seq} is a duplicate");
         }
         assert!(seen.insert(id(0, 0)), "origins are independent");
-        let entry = seen.origin_mut(NodeId(1));
+        let entry = seen.origin_mut((NodeId(1), 0));
         assert_eq!((entry.watermark, &entry.out_of_order[..]), (4, &[5][..]));
     }
 
@@ -246,15 +243,12 @@ mod tests {
     #[test]
     fn single_in_order_origin_does_not_allocate() {
         let mut seen = SeenSet::new();
-        let id = |origin, seq| MsgId {
-            origin: NodeId(origin),
-            seq,
-        };
+        let id = |origin, seq| MsgId::new(NodeId(origin), seq);
         for seq in 0..3 {
             assert!(!seen.contains(id(7, seq)) && seen.insert(id(7, seq)));
             assert!(seen.contains(id(7, seq)) && !seen.insert(id(7, seq)));
         }
-        assert_eq!(seen.0, Repr::One(Some(NodeId(7)), 3));
+        assert_eq!(seen.0, Repr::One(Some((NodeId(7), 0)), 3));
         assert!(!seen.contains(id(1, 0)) && !seen.insert(id(7, u32::MAX)));
         assert!(seen.insert(id(7, 4)) && seen.insert(id(1, 0)));
         let entry = [id(7, 2), id(7, 4), id(1, 0)];
@@ -264,7 +258,7 @@ mod tests {
                 .all(|id| seen.contains(*id) && !seen.insert(*id))
         );
         assert!(!seen.contains(id(7, 3)) && seen.insert(id(7, 3)));
-        assert_eq!(seen.origin_mut(NodeId(7)).watermark, 5);
+        assert_eq!(seen.origin_mut((NodeId(7), 0)).watermark, 5);
     }
 
     /// Protocol states are compared for equality, so each set needs a canonical representation.

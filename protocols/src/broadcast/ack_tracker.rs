@@ -17,7 +17,7 @@ use crate::seen::SeenSet;
 /// The pending and delivered messages of one process.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct AckTracker<P> {
-    ids: MsgIdGenerator,
+    pub(super) ids: MsgIdGenerator,
     pending: BTreeMap<MsgId, PendingMessage<P>>,
     delivered: SeenSet,
 }

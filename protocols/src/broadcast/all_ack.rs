@@ -62,7 +62,7 @@ impl<P: Payload, G: AtLeast<BestEffort>> Protocol for AllAck<P, G> {
 
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match event {
-            Event::Boot(_) => (),
+            Event::Boot(boot) => self.acks.ids.boot(boot.incarnation),
             Event::Request(Broadcast(payload)) => {
                 let data = self.acks.broadcast(fx.me(), payload);
                 fx.request(Either::Left(Broadcast(data)));
@@ -151,10 +151,7 @@ mod tests {
 
     fn message(origin: u32) -> DataMessage<u8> {
         DataMessage {
-            id: MsgId {
-                origin: NodeId(origin),
-                seq: 0,
-            },
+            id: MsgId::new(NodeId(origin), 0),
             payload: 7,
         }
     }

@@ -186,7 +186,7 @@ mod tests {
 
     fn data_message() -> DataMessage<u8> {
         let origin = NodeId(1);
-        let id = MsgId { origin, seq: 0 };
+        let id = MsgId::new(origin, 0);
         DataMessage { id, payload: 7 }
     }
 

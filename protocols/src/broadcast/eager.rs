@@ -93,7 +93,7 @@ impl<P: Payload> Protocol for Eager<P> {
 
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match event {
-            Event::Boot(_) => (),
+            Event::Boot(boot) => self.ids.boot(boot.incarnation),
             Event::Request(Broadcast(payload)) => self.on_broadcast(payload, fx),
             Event::Indication(Deliver {
                 origin: from,
@@ -177,10 +177,7 @@ mod tests {
 
     fn message(origin: u32) -> DataMessage<u8> {
         DataMessage {
-            id: MsgId {
-                origin: NodeId(origin),
-                seq: 0,
-            },
+            id: MsgId::new(NodeId(origin), 0),
             payload: 7,
         }
     }

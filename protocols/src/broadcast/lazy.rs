@@ -71,7 +71,7 @@ impl<P: Payload, G: AtLeast<BestEffort>> Protocol for Lazy<P, G> {
 
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match event {
-            Event::Boot(_) => (),
+            Event::Boot(boot) => self.ids.boot(boot.incarnation),
             Event::Request(Broadcast(payload)) => self.on_broadcast(payload, fx),
             Event::Indication(Either::Left(Deliver {
                 origin: from,
@@ -111,12 +111,10 @@ impl<P: Payload, G: AtLeast<BestEffort>> Lazy<P, G> {
 
     fn on_crash(&mut self, node: NodeId, fx: &mut impl Effects<Self>) {
         self.crashed.insert(node);
-        let first = MsgId {
-            origin: node,
-            seq: 0,
-        };
+        let first = MsgId::new(node, 0);
         let last = MsgId {
             origin: node,
+            incarnation: u32::MAX,
             seq: u32::MAX,
         };
         while let Some((id, _)) = self.retained.range(first..=last).next() {
@@ -166,10 +164,7 @@ mod tests {
 
     fn message(origin: u32, seq: u32) -> DataMessage<u8> {
         DataMessage {
-            id: MsgId {
-                origin: NodeId(origin),
-                seq,
-            },
+            id: MsgId::new(NodeId(origin), seq),
             payload: 7,
         }
     }

@@ -55,7 +55,7 @@ impl<P: Payload, G: AtLeast<BestEffort>> Protocol for MajorityAck<P, G> {
 
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match event {
-            Event::Boot(_) => (),
+            Event::Boot(boot) => self.acks.ids.boot(boot.incarnation),
             Event::Request(Broadcast(payload)) => {
                 let data = self.acks.broadcast(fx.me(), payload);
                 fx.request(Broadcast(data));
@@ -117,10 +117,7 @@ mod tests {
 
     fn message(origin: u32) -> DataMessage<u8> {
         DataMessage {
-            id: MsgId {
-                origin: NodeId(origin),
-                seq: 0,
-            },
+            id: MsgId::new(NodeId(origin), 0),
             payload: 7,
         }
     }

@@ -1,8 +1,8 @@
 //! A layer that adds logical timestamps to any broadcast algorithm.
 //!
 //! Source: the update rules of the configured clock (Lamport 1978; Fidge 1988; Mattern 1989; Kulkarni et al. 2014).
-//! Uses any broadcast and provides the same guarantee. A broadcast is a send event: it advances the clock and carries
-//! the new timestamp. A delivery is a receive event.
+//! Uses any broadcast and provides the same guarantee. Also uses a link for point-to-point messages. Every local event,
+//! send event and receive event advances the clock, and a message carries the timestamp of its send event.
 //!
 //! Cost: one timestamp per message and no extra messages.
 //!
@@ -15,10 +15,11 @@ use core::marker::PhantomData;
 
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::text::Text;
-use spec::clock::{Clocked, Indication, Timed};
+use spec::clock::{Clocked, Indication, Request, Timed};
 
 use super::{AnyClock, AnyTime, Clock, ClockKind};
 use crate::broadcast::{Basic, BestEffort, Broadcast, Deliver, Multicast};
+use crate::link::IdentityLink;
 
 /// The timestamping layer of one process.
 ///
@@ -43,51 +44,74 @@ impl<C, P, G> Timestamping<C, P, G> {
 
 impl<C: Clock, P: Payload, G: Guarantee> Protocol for Timestamping<C, P, G> {
     type Offers = Clocked<P, C::Time, G>;
-    type Needs = Multicast<Timed<P, C::Time>, G>;
+    type Needs = EitherPort<Link<Timed<P, C::Time>, Perfect>, Multicast<Timed<P, C::Time>, G>>;
     type Timer = Never;
     type Disk = ();
 
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match event {
             Event::Boot(_) => (),
-            Event::Request(Broadcast(payload)) => self.on_broadcast(payload, fx),
-            Event::Indication(Deliver { origin, payload }) => self.on_deliver(origin, payload, fx),
+            Event::Request(request) => self.on_request(request, fx),
+            Event::Indication(Either::Left(Arrival { from, msg })) => {
+                if let Some((message, timestamp, sent_at)) = self.receive(from, msg, fx) {
+                    fx.indicate(Indication::Received {
+                        message,
+                        timestamp,
+                        sent_at,
+                    });
+                }
+            }
+            Event::Indication(Either::Right(Deliver { origin, payload })) => {
+                if let Some((message, timestamp, sent_at)) = self.receive(origin, payload, fx) {
+                    fx.indicate(Indication::Delivered {
+                        message,
+                        timestamp,
+                        sent_at,
+                    });
+                }
+            }
             Event::Timer(never) => match never {},
         }
     }
 }
 
 impl<C: Clock, P: Payload, G: Guarantee> Timestamping<C, P, G> {
-    fn on_broadcast(&mut self, payload: P, fx: &mut impl Effects<Self>) {
+    fn on_request(&mut self, request: Request<P>, fx: &mut impl Effects<Self>) {
         let me = fx.me();
         let at = self.clock.tick(me, || fx.now());
-        let timestamped = Timed { at, payload };
-        // Report the send event first, because the lower layer may deliver the message synchronously.
-        fx.indicate(Indication::Broadcast(timestamped.clone()));
-        fx.request(Broadcast(timestamped));
+        // Report a send event first, because the lower layer may deliver the message synchronously.
+        match request {
+            Request::Multicast(Broadcast(payload)) => {
+                let msg = Timed { at, payload };
+                fx.indicate(Indication::Broadcast(msg.clone()));
+                fx.request(Either::Right(Broadcast(msg)));
+            }
+            Request::Send(to, payload) => {
+                let msg = Timed { at, payload };
+                fx.indicate(Indication::Sent(msg.clone()));
+                fx.request(Either::Left(Transmit { to: to.into(), msg }));
+            }
+            Request::Local(payload) => fx.indicate(Indication::Local(Timed { at, payload })),
+        }
     }
 
-    fn on_deliver(
+    /// Advances the clock for a received message. Returns the message with the timestamps of its receive event and its
+    /// send event, or `None` if the clock rejects the message.
+    fn receive(
         &mut self,
         origin: NodeId,
-        timestamped: Timed<P, C::Time>,
+        Timed { at: sent, payload }: Timed<P, C::Time>,
         fx: &mut impl Effects<Self>,
-    ) {
+    ) -> Option<(Deliver<P>, C::Time, C::Time)> {
         let (me, nodes) = (fx.me(), fx.nodes());
-        let Timed { at: sent, payload } = timestamped;
         if !self.clock.is_valid_timestamp(&sent, nodes)
             || self.clock.is_too_far_ahead(&sent, || fx.now())
         {
             fx.mark("timestamp_rejected");
-            return;
+            return None;
         }
         let timestamp = self.clock.receive(me, &sent, || fx.now());
-        let message = Deliver { origin, payload };
-        fx.indicate(Indication::Delivered {
-            message,
-            timestamp,
-            sent_at: sent,
-        });
+        Some((Deliver { origin, payload }, timestamp, sent))
     }
 }
 
@@ -121,13 +145,13 @@ impl ClockedSettings {
 impl ProtocolSpec for ClockedSettings {
     const INFO: ProtocolInfo = ProtocolInfo {
         name: "ClockedMulticast",
-        description: "best-effort broadcast with logical clock timestamps",
+        description: "multicasts, point-to-point messages and local events with logical timestamps",
         messages: MessageComplexity::Exact(&[MessageCost::new("n-1", "n", "1")]),
         source: "Lamport 1978; Fidge 1988, Mattern 1989; Kulkarni et al. 2014",
         layers: &["Timestamping", "Basic"],
     };
     type Port = Clocked<Text, AnyTime, BestEffort>;
-    type Message = Timed<Text, AnyTime>;
+    type Message = Either<Timed<Text, AnyTime>, Timed<Text, AnyTime>>;
     type Links = Perfect;
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {
@@ -135,7 +159,7 @@ impl ProtocolSpec for ClockedSettings {
             AnyClock::Hybrid(clock) => AnyClock::Hybrid(clock.with_max_offset(self.max_offset)),
             clock => clock,
         };
-        Timestamping::new(clock).over(Basic::new())
+        Timestamping::new(clock).over(IdentityLink::new().beside(Basic::new()))
     }
 }
 
@@ -163,17 +187,20 @@ mod tests {
         let mut harness =
             TestHarness::new(Timestamping::<_, u8, BestEffort>::new(LamportClock::new()));
         let timestamped = |at, payload| Timed { at, payload };
-        let sent = harness.boot().request(Broadcast(5)).effects();
+        let sent = harness
+            .boot()
+            .request(Request::Multicast(Broadcast(5)))
+            .effects();
         let first = timestamped(timestamp(1, 0), 5);
         assert_eq!(
             sent,
             [
                 Effect::Indicate(Indication::Broadcast(first.clone())),
-                Effect::Request(Broadcast(first))
+                Effect::Request(Either::Right(Broadcast(first)))
             ]
         );
         let delivered = harness
-            .indication(delivery_from(2, timestamp(4, 2)))
+            .indication(Either::Right(delivery_from(2, timestamp(4, 2))))
             .effects();
         let message = Deliver {
             origin: NodeId(2),
@@ -194,7 +221,9 @@ mod tests {
         let at = AnyTime::Lamport(timestamp(1, 1));
         let payload = Timed { at, payload: 7 };
         let origin = NodeId(1);
-        let effects = harness.indication(Deliver { origin, payload }).effects();
+        let effects = harness
+            .indication(Either::Right(Deliver { origin, payload }))
+            .effects();
         assert_eq!(
             (effects, harness.marks()),
             (alloc::vec![], alloc::vec!["timestamp_rejected"])

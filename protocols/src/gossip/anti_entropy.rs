@@ -17,9 +17,8 @@
 //! By default the protocol never stops, so every update eventually reaches every process. If `max_idle_rounds` is set,
 //! an update may miss some processes.
 //!
-//! Limitations: a process keeps every update, because it needs the full database for comparisons. A restarted sender
-//! reuses sequence numbers, so its new updates are treated as duplicates. There are no death certificates, so a deleted
-//! update would be resurrected.
+//! Limitations: a process keeps every update, because it needs the full database for comparisons. There are no
+//! death certificates, so a deleted update would be resurrected.
 
 use alloc::vec::Vec;
 
@@ -131,7 +130,10 @@ impl<P: Payload> Protocol for AntiEntropy<P> {
 
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match event {
-            Event::Boot(_) => self.reset_idle_limit(fx),
+            Event::Boot(boot) => {
+                self.ids.boot(boot.incarnation);
+                self.reset_idle_limit(fx);
+            }
             Event::Request(Broadcast(payload)) => {
                 let id = self.ids.next(fx.me());
                 self.on_update(Data { id, payload }, fx);
@@ -311,10 +313,7 @@ mod tests {
     const SECOND: SimDuration = SimDuration::from_secs(1);
 
     fn id(origin: u32) -> MsgId {
-        MsgId {
-            origin: NodeId(origin),
-            seq: 0,
-        }
+        MsgId::new(NodeId(origin), 0)
     }
 
     fn data(origin: u32) -> Data<u8> {

@@ -9,8 +9,8 @@
 //!
 //! Model: loss and crashes reduce the fraction of processes reached.
 //!
-//! Limitations: a process that the gossip misses never delivers. A restarted process forgets its delivered messages and
-//! reuses sequence numbers, so its new broadcasts are treated as duplicates.
+//! Limitations: a process that the gossip misses never delivers. A restarted process forgets its delivered messages,
+//! so it can deliver them again.
 
 use core::fmt;
 use core::marker::PhantomData;
@@ -76,7 +76,7 @@ impl<P: Payload> Protocol for EagerProbabilistic<P> {
 
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match event {
-            Event::Boot(_) => (),
+            Event::Boot(boot) => self.ids.boot(boot.incarnation),
             Event::Request(Broadcast(payload)) => {
                 let id = self.ids.next(fx.me());
                 self.deliver_and_gossip(Data { id, payload }, self.rounds, fx);
@@ -145,10 +145,7 @@ mod tests {
     fn message(rounds: u32) -> EagerGossipMessage<u8> {
         EagerGossipMessage {
             data: Data {
-                id: MsgId {
-                    origin: NodeId(1),
-                    seq: 0,
-                },
+                id: MsgId::new(NodeId(1), 0),
                 payload: 7,
             },
             rounds,

@@ -11,8 +11,8 @@
 //! Model: loss and crashes reduce the fraction of processes reached. A message that cannot be recovered is skipped
 //! after a timeout.
 //!
-//! Limitations: only a later message reveals a loss, so a sender's last message is never requested. Sequence numbers
-//! start from 0 in each incarnation, so receivers treat the messages of a restarted sender as old.
+//! Limitations: only a later message reveals a loss, so a sender's last message is never requested. Each incarnation
+//! of a sender has its own sequence.
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
@@ -84,7 +84,8 @@ pub struct GapTimer(pub MsgId);
 /// Delivery state for one sender.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct SenderState<P> {
-    origin: NodeId,
+    /// The sender and its incarnation.
+    origin: (NodeId, u32),
     /// Sequence number of the next message to deliver.
     next_seq: u32,
     /// Out-of-order messages, sorted by sequence number.
@@ -123,7 +124,7 @@ impl<P: Payload> Protocol for LazyProbabilistic<P> {
 
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match event {
-            Event::Boot(_) => (),
+            Event::Boot(boot) => self.ids.boot(boot.incarnation),
             Event::Request(Broadcast(payload)) => {
                 let id = self.ids.next(fx.me());
                 let data = Data { id, payload };
@@ -145,14 +146,14 @@ impl<P: Payload> Protocol for LazyProbabilistic<P> {
 
 impl<P: Payload> LazyProbabilistic<P> {
     fn on_data(&mut self, from: NodeId, data: Data<P>, fx: &mut impl Effects<Self>) {
-        let MsgId { origin, seq } = data.id;
+        let (id, seq) = (data.id, data.id.seq);
         // No correct sender reaches `u32::MAX`, and its successor would overflow.
         if seq == u32::MAX {
             return;
         }
         // First stop waiting for missing messages that are more than `MAX_GAP` behind `seq`. This frees buffer space.
-        self.deliver(origin, seq.saturating_sub(MAX_GAP), fx);
-        let sender = self.sender_state(origin);
+        self.deliver(id, seq.saturating_sub(MAX_GAP), fx);
+        let sender = self.sender_state(id);
         let find_pending = |number: u32| {
             sender
                 .pending
@@ -168,14 +169,14 @@ impl<P: Payload> LazyProbabilistic<P> {
         }
         sender.pending.insert(index, (seq, data.payload.clone()));
         // Store only messages received directly from their origin, not retransmissions by peers.
-        if from == origin && fx.chance("store", self.settings.store_probability) {
+        if from == id.origin && fx.chance("store", self.settings.store_probability) {
             if self.stored_messages.len() == MAX_STORED {
                 self.stored_messages.pop_front();
             }
             self.stored_messages.push_back(data);
         }
-        self.deliver(origin, 0, fx);
-        self.request_missing(MsgId { origin, seq }, fx);
+        self.deliver(id, 0, fx);
+        self.request_missing(id, fx);
     }
 
     fn request_missing(&mut self, received: MsgId, fx: &mut impl Effects<Self>) {
@@ -185,8 +186,7 @@ impl<P: Payload> LazyProbabilistic<P> {
             timeout,
             ..
         } = self.settings;
-        let MsgId { origin, seq } = received;
-        let sender = self.sender_state(origin);
+        let (seq, sender) = (received.seq, self.sender_state(received));
         if seq < sender.next_seq {
             return;
         }
@@ -201,7 +201,7 @@ impl<P: Payload> LazyProbabilistic<P> {
         for seq in missing {
             let request = LazyMessage::Request {
                 requester: fx.me(),
-                id: MsgId { origin, seq },
+                id: MsgId { seq, ..received },
                 rounds: rounds - 1,
             };
             send_to_random_peers(fx, fanout, &request);
@@ -235,16 +235,16 @@ impl<P: Payload> LazyProbabilistic<P> {
 
     /// Handles a gap timeout by skipping the messages that are still missing before `id`.
     fn skip_gap(&mut self, id: MsgId, fx: &mut impl Effects<Self>) {
-        if self.sender_state(id.origin).next_seq < id.seq {
+        if self.sender_state(id).next_seq < id.seq {
             fx.mark("gossip_gap_skipped");
-            self.deliver(id.origin, id.seq, fx);
+            self.deliver(id, id.seq, fx);
         }
     }
 
-    /// Delivers all pending messages from `origin` up to sequence number `up_to`, skipping any gaps. Then delivers
-    /// further pending messages until the next gap.
-    fn deliver(&mut self, origin: NodeId, up_to: u32, fx: &mut impl Effects<Self>) {
-        let sender = self.sender_state(origin);
+    /// Delivers all pending messages from the sender of `id` up to sequence number `up_to`, skipping any gaps. Then
+    /// delivers further pending messages until the next gap.
+    fn deliver(&mut self, id: MsgId, up_to: u32, fx: &mut impl Effects<Self>) {
+        let (origin, sender) = (id.origin, self.sender_state(id));
         while let Some((seq, _)) = sender.pending.first()
             && (*seq == sender.next_seq || *seq <= up_to)
         {
@@ -255,7 +255,8 @@ impl<P: Payload> LazyProbabilistic<P> {
         sender.next_seq = sender.next_seq.max(up_to);
     }
 
-    fn sender_state(&mut self, origin: NodeId) -> &mut SenderState<P> {
+    fn sender_state(&mut self, id: MsgId) -> &mut SenderState<P> {
+        let origin = (id.origin, id.incarnation);
         let index = self
             .senders
             .binary_search_by_key(&origin, |sender| sender.origin);
@@ -303,10 +304,7 @@ mod tests {
     const TIMEOUT: SimDuration = SimDuration::from_millis(50);
 
     fn id(seq: u32) -> MsgId {
-        MsgId {
-            origin: NodeId(1),
-            seq,
-        }
+        MsgId::new(NodeId(1), seq)
     }
 
     fn setup(store_probability: Probability) -> TestHarness<LazyProbabilistic<u32>> {

@@ -10,7 +10,7 @@
 //! Model: links may lose messages. If a request times out, it is sent to the next peer that announced the update.
 //!
 //! Limitations: like push gossip, the broadcast is not atomic. Only recent updates are cached, so a late request gets
-//! no response. A restarted process reuses sequence numbers, so its new broadcasts are treated as duplicates.
+//! no response. A restarted process forgets its delivered messages, so it can deliver them again.
 
 use alloc::collections::VecDeque;
 use alloc::vec;
@@ -102,7 +102,7 @@ impl<P: Payload> Protocol for LazyPush<P> {
 
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match event {
-            Event::Boot(_) => (),
+            Event::Boot(boot) => self.ids.boot(boot.incarnation),
             Event::Request(Broadcast(payload)) => {
                 let id = self.ids.next(fx.me());
                 self.on_update(Data { id, payload }, fx);
@@ -226,10 +226,7 @@ mod tests {
     use sim_core::kernel::test_harness::TestHarness;
 
     const TIMEOUT: SimDuration = SimDuration::from_millis(50);
-    const ID: MsgId = MsgId {
-        origin: NodeId(1),
-        seq: 0,
-    };
+    const ID: MsgId = MsgId::new(NodeId(1), 0);
 
     fn setup() -> TestHarness<LazyPush<u8>> {
         let mut harness = TestHarness::new(LazyPush::new(1, TIMEOUT));

@@ -10,7 +10,7 @@
 //!
 //! Limitations: the broadcast is not atomic. With a fixed fanout f, it misses a fraction s of the processes, where s =
 //! e^(-f(1-s)), or about 6% for f = 3. It reaches all processes only if the fanout is well above ln n. A restarted
-//! process forgets its delivered messages and reuses sequence numbers, so its new broadcasts are treated as duplicates.
+//! process forgets its delivered messages, so it can deliver them again.
 
 use core::marker::PhantomData;
 
@@ -60,7 +60,7 @@ impl<P: Payload> Protocol for Push<P> {
 
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match event {
-            Event::Boot(_) => (),
+            Event::Boot(boot) => self.ids.boot(boot.incarnation),
             Event::Request(Broadcast(payload)) => {
                 let id = self.ids.next(fx.me());
                 self.on_update(Data { id, payload }, fx);
@@ -144,10 +144,7 @@ mod tests {
 
     fn data(origin: u32) -> Data<u8> {
         Data {
-            id: MsgId {
-                origin: NodeId(origin),
-                seq: 0,
-            },
+            id: MsgId::new(NodeId(origin), 0),
             payload: 7,
         }
     }

@@ -11,8 +11,7 @@
 //! residue.
 //!
 //! Limitations: the broadcast is not atomic, because processes eventually lose interest, which leaves a residue. A
-//! restarted process forgets its delivered rumors and reuses sequence numbers, so its new broadcasts are treated as
-//! duplicates.
+//! restarted process forgets its delivered rumors, so it can deliver them again.
 //!
 //! # Loss of interest
 //!
@@ -137,7 +136,10 @@ impl<P: Payload> Protocol for RumorMongering<P> {
 
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match event {
-            Event::Boot(_) => self.schedule_round(fx),
+            Event::Boot(boot) => {
+                self.ids.boot(boot.incarnation);
+                self.schedule_round(fx);
+            }
             Event::Request(Broadcast(payload)) => {
                 let id = self.ids.next(fx.me());
                 self.on_rumor(Data { id, payload }, fx);
@@ -321,10 +323,7 @@ mod tests {
 
     fn data(origin: u32) -> Data<u8> {
         Data {
-            id: MsgId {
-                origin: NodeId(origin),
-                seq: 0,
-            },
+            id: MsgId::new(NodeId(origin), 0),
             payload: 7,
         }
     }

@@ -91,7 +91,8 @@ impl Protocol for ProcessGroup {
 
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match event {
-            Event::Boot(_) => {
+            Event::Boot(boot) => {
+                self.ids.boot(boot.incarnation);
                 for (name, members) in &self.groups {
                     if members.contains(&fx.me()) {
                         fx.indicate(GroupIndication::Member(name.clone()));

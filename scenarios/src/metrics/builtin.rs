@@ -140,6 +140,11 @@ pub(super) const BUILTIN_METRICS: &[BuiltinMetric] = &[
         "messages addressed to a node that is not a neighbor",
     ),
     builtin_metric(
+        "from_crashed",
+        |run| Some(run.counters.from_crashed.into()),
+        "messages that were still queued when their sender crashed",
+    ),
+    builtin_metric(
         "to_crashed",
         |run| Some(run.counters.to_crashed.into()),
         "messages that arrived at a crashed node",

@@ -1,18 +1,18 @@
-//! Scenario bindings for multicast with clock timestamps on sends and deliveries.
+//! Scenario bindings for events with logical timestamps.
 
 use sim_core::kernel::text::Text;
 use spec::clock::property::{assertable, checker};
-use spec::clock::{AnyTime, Clocked};
+use spec::clock::{AnyTime, Clocked, Request};
 use spec::multicast::{BestEffort, Broadcast, Multicast};
 
 use super::build_property_specs;
-use crate::format::{Fields, Variation};
+use crate::format::{Fields, Variation, node, text};
 use crate::port_spec::{PortSpec, PropertySpec};
 
 type Unclocked = Multicast<Text, BestEffort>;
 
 impl PortSpec for Clocked<Text, AnyTime, BestEffort> {
-    const OPERATIONS: &'static [&'static str] = Unclocked::OPERATIONS;
+    const OPERATIONS: &'static [&'static str] = &["Multicast", "Send", "Local"];
     const SAMPLE_OPERATIONS: &'static [Variation] = Unclocked::SAMPLE_OPERATIONS;
     const AUTHENTICITY_PROPERTIES: &'static [&'static str] = Unclocked::AUTHENTICITY_PROPERTIES;
     const CROSS_NODE_PROPERTIES: &'static [&'static str] = &[
@@ -22,12 +22,30 @@ impl PortSpec for Clocked<Text, AnyTime, BestEffort> {
         "consistency",
     ];
 
-    fn read(operation: &mut Fields<'_>) -> Option<Broadcast<Text>> {
-        Unclocked::read(operation)
+    fn read(operation: &mut Fields<'_>) -> Option<Request<Text>> {
+        match operation.name() {
+            "Send" => {
+                operation.positional();
+                let to = operation.field("to", node(), "Destination node");
+                let message = operation.field("message", text(), "Message payload");
+                Some(Request::Send(to, Text::from(message.as_str())))
+            }
+            "Local" => {
+                operation.positional();
+                let label = operation.field("label", text(), "Name of the local event");
+                Some(Request::Local(Text::from(label.as_str())))
+            }
+            _ => Unclocked::read(operation).map(Request::Multicast),
+        }
     }
 
-    fn nth_request(request: &Broadcast<Text>, n: u64) -> Broadcast<Text> {
-        Unclocked::nth_request(request, n)
+    fn nth_request(request: &Request<Text>, n: u64) -> Request<Text> {
+        let numbered = |text: &Text| Unclocked::nth_request(&Broadcast(text.clone()), n).0;
+        match request {
+            Request::Multicast(Broadcast(text)) => Request::Multicast(Broadcast(numbered(text))),
+            Request::Send(to, text) => Request::Send(*to, numbered(text)),
+            Request::Local(text) => Request::Local(numbered(text)),
+        }
     }
 
     fn properties() -> Vec<PropertySpec<Self>> {

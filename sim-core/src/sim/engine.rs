@@ -193,6 +193,12 @@ impl AnyEngine<'_> {
             ScheduledEvent::Timer(slot) => self.fire_timer(node, slot),
             ScheduledEvent::Job(slot) => self.on_job_due(node, slot, at),
             ScheduledEvent::Fault(slot) => self.on_fault_due(slot, previous_time),
+            ScheduledEvent::Departure(to) => {
+                if !self.on_departure_due(node, NodeId(to)) {
+                    let events = self.event_log.last_event();
+                    self.idle_period.extend(previous_time, events, events);
+                }
+            }
             ScheduledEvent::Resume => self.resume(node),
             ScheduledEvent::Step => self.on_step_due(),
         }

@@ -48,6 +48,7 @@ pub(crate) enum EventKind {
     Absent = 29,
     Join = 30,
     Log = 31,
+    SenderCrashed = 32,
 }
 
 impl EventKind {

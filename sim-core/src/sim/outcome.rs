@@ -61,6 +61,8 @@ pub struct Counters {
     pub no_channel: u64,
     /// Messages that arrived at a node that was down.
     pub to_crashed: u64,
+    /// Messages that were still in a transmit queue when their sender crashed.
+    pub from_crashed: u64,
     /// Duplicates created by the network.
     pub duplicated: u64,
     /// Frames transmitted. On a shared medium, a multicast is one frame. Otherwise each message is one frame.
@@ -114,6 +116,7 @@ impl Counters {
             forgeries_rejected,
             no_channel,
             to_crashed,
+            from_crashed,
             duplicated,
             frames,
             writes,
@@ -143,6 +146,7 @@ impl Counters {
             (&mut self.forgeries_rejected, forgeries_rejected),
             (&mut self.no_channel, no_channel),
             (&mut self.to_crashed, to_crashed),
+            (&mut self.from_crashed, from_crashed),
             (&mut self.duplicated, duplicated),
             (&mut self.frames, frames),
             (&mut self.writes, writes),

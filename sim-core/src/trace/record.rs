@@ -151,6 +151,8 @@ pub enum DropReason {
     ForgeryRejected(u32),
     /// The receiver is not a neighbor of the sender.
     NoChannel,
+    /// The sender crashed while the message was in its transmit queue.
+    SenderCrashed(u32),
 }
 
 impl DropReason {
@@ -171,6 +173,7 @@ impl DropReason {
             | DropReason::NotSent(fault)
             | DropReason::NotReceived(fault)
             | DropReason::Down(fault)
+            | DropReason::SenderCrashed(fault)
             | DropReason::ForgeryRejected(fault) => Some(fault),
             DropReason::NoChannel => None,
         }
@@ -189,6 +192,7 @@ impl DropReason {
             DropReason::Down(_) => "down",
             DropReason::ForgeryRejected(_) => "forgery_rejected",
             DropReason::NoChannel => "no channel",
+            DropReason::SenderCrashed(_) => "sender crashed",
         }
     }
 }

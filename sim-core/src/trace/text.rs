@@ -148,6 +148,9 @@ impl Display for Line<'_> {
                     DropReason::Down(fault) => {
                         write!(f, "{} is down: {}", event.node, trace.fault_id(fault))?
                     }
+                    DropReason::SenderCrashed(fault) => {
+                        write!(f, "still queued: {}", trace.fault_id(fault))?
+                    }
                     DropReason::NoChannel => write!(f, "{peer} is not a neighbor")?,
                 }
                 f.write_str(")")

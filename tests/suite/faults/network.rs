@@ -107,7 +107,7 @@ fn flapping_partition_toggles_and_allows_quiescence() {
 }
 
 /// The link trace transmits one byte per millisecond, stalls from 10 to 20 ms, and repeats after 30 ms. The latency
-/// rises at 10 ms, and messages sent between 20 and 30 ms are lost.
+/// rises at 10 ms, and messages that leave between 24 and 30 ms are lost.
 #[test]
 fn channel_follows_recorded_trace() {
     let sample = |from, bits, delay, loss| LinkSample {
@@ -120,7 +120,8 @@ fn channel_follows_recorded_trace() {
     let samples = [
         sample(0, 8_000, 0, never),
         sample(10, 0, 5, never),
-        sample(20, 8_000, 5, always),
+        sample(20, 8_000, 5, never),
+        sample(24, 8_000, 5, always),
     ];
     let recorded =
         LinkTrace::from_samples(&samples, ms(30)).expect("the link trace should be valid");

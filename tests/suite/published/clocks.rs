@@ -13,7 +13,7 @@ use protocols::clock::{
     AnyClock, Clock, ClockKind, Clocked, HybridClock, HybridTime, Indication, Timed, Timestamp,
     Timestamping,
 };
-use protocols::link::AssumedLink;
+use protocols::link::{AssumedLink, IdentityLink};
 use protocols::replication::{
     LastWriterWins, Register, RegisterOperation, Reply, TimestampKind as RegisterStamping,
 };
@@ -23,6 +23,7 @@ use sim_core::kernel::prelude::*;
 use sim_core::kernel::property::{CheckResult, Moment, Observation, Property, RunEnd, Violation};
 use sim_core::kernel::random::Delay;
 use sim_core::sim::{Action, Fault, FaultDuration, Setup, Sim, Trigger};
+use spec::clock::Request;
 
 use super::print_row;
 
@@ -126,6 +127,7 @@ fn causal_history<P: Payload, T: Timestamp>(
             Indication::Delivered {
                 message, sent_at, ..
             } => Some(broadcasts[&(message.origin, sent_at)]),
+            _ => unreachable!("the workload should only multicast"),
         };
         let previous = last.insert(*node, index);
         let mut past = BTreeSet::new();
@@ -178,11 +180,11 @@ fn compare_orders<T: Timestamp>(events: &[StampedEvent<T>]) -> OrderComparison {
 fn compare_clock_kind(nodes: u32, kind: ClockKind) -> OrderComparison {
     let mut sim = Sim::new(setup(nodes), |_| {
         Timestamping::<_, u32, BestEffort>::new(AnyClock::new(kind))
-            .over(Basic::<_, Perfect>::new())
+            .over(IdentityLink::new().beside(Basic::<_, Perfect>::new()))
             .over(AssumedLink::new())
     });
     for (at, node, payload) in random_requests(nodes, 5) {
-        sim.request(at, node, Broadcast(payload));
+        sim.request(at, node, Request::Multicast(Broadcast(payload)));
     }
     let recorder = PortRecorder::new();
     let recorded = Rc::clone(&recorder.0);
@@ -378,6 +380,7 @@ fn published_hybrid_clocks_stay_close_to_physical_ones() {
             let pt = match indicated {
                 Indication::Broadcast(timed) => timed.payload,
                 Indication::Delivered { message, .. } => message.payload,
+                _ => unreachable!("the workload should only multicast"),
             };
             indicated.timestamp().time_ns - pt
         };

@@ -498,10 +498,7 @@ fn one_round_of_anti_entropy(scale: Scale) {
     const NODES: u32 = 100_000;
     let p = 0.1_f64;
     let update = Data {
-        id: MsgId {
-            origin: NodeId(NODES - 1),
-            seq: 0,
-        },
+        id: MsgId::new(NodeId(NODES - 1), 0),
         payload: 7_u8,
     };
     let rows = [

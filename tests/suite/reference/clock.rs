@@ -4,7 +4,7 @@ use std::cmp::Ordering;
 
 use sim_core::kernel::property::PropertyInfo;
 use sim_core::kernel::text::Text;
-use spec::clock::{AnyTime, Indication, Timestamp};
+use spec::clock::{AnyTime, Indication, Request, Timestamp};
 
 use super::history::*;
 use super::multicast;
@@ -19,16 +19,23 @@ pub fn check(h: &History, info: &PropertyInfo) -> Option<Verdict> {
         _ => {
             let deliveries = select(&h.indications::<ClockIndication>(), |event| match event {
                 Indication::Delivered { message, .. } => Some(message.clone()),
-                Indication::Broadcast(_) => None,
+                _ => None,
             });
-            return multicast::check_deliveries(h, info, &deliveries);
+            let multicasts = select(&h.requests::<Request<Text>>(), |request| match request {
+                Request::Multicast(multicast) => Some(multicast.clone()),
+                _ => None,
+            });
+            return multicast::check_deliveries(h, info, &multicasts, &deliveries);
         }
     };
-    let is_broadcast_of =
+    let is_send_of =
         |a: &Event<ClockIndication>, b: &Event<ClockIndication>| match (&a.value, &b.value) {
             (
-                Indication::Broadcast(timed),
+                Indication::Broadcast(timed) | Indication::Sent(timed),
                 Indication::Delivered {
+                    message, sent_at, ..
+                }
+                | Indication::Received {
                     message, sent_at, ..
                 },
             ) => (a.node, &timed.payload, &timed.at) == (message.origin, &message.payload, sent_at),
@@ -38,7 +45,7 @@ pub fn check(h: &History, info: &PropertyInfo) -> Option<Verdict> {
     let mut past = vec![vec![false; events.len()]; events.len()];
     for b in 0..events.len() {
         let previous = (0..b).rfind(|a| events[*a].node == events[b].node);
-        let sent_at = (0..b).find(|a| is_broadcast_of(&events[*a], &events[b]));
+        let sent_at = (0..b).find(|a| is_send_of(&events[*a], &events[b]));
         for direct in previous.into_iter().chain(sent_at) {
             past[b] = (0..events.len())
                 .map(|a| a == direct || past[direct][a] || past[b][a])

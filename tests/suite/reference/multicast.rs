@@ -13,24 +13,22 @@ use super::history::{Verdict::*, *};
 type Message = Deliver<Text>;
 
 pub fn check(h: &History, info: &PropertyInfo) -> Option<Verdict> {
-    check_deliveries(h, info, &h.indications())
+    check_deliveries(h, info, &h.requests(), &h.indications())
 }
 
 pub fn check_deliveries(
     h: &History,
     info: &PropertyInfo,
+    requests: &[Event<Broadcast<Text>>],
     deliveries: &[Event<Message>],
 ) -> Option<Verdict> {
-    let broadcasts = h
-        .requests::<Broadcast<Text>>()
-        .into_iter()
-        .map(|Event { point, value }| Event {
-            point,
-            value: Deliver {
-                origin: point.node,
-                payload: value.0,
-            },
-        });
+    let broadcasts = requests.iter().map(|Event { point, value }| Event {
+        point: *point,
+        value: Deliver {
+            origin: point.node,
+            payload: value.0.clone(),
+        },
+    });
     let broadcasts = &broadcasts.collect::<Vec<_>>()[..];
     let broadcasts_of = |m: &Message| points(broadcasts, |c| c.value == *m);
     let broadcasts_by = |origin: NodeId, index| {

@@ -32,6 +32,7 @@ struct MessageCounts {
     omitted: u64,
     no_channel: u64,
     to_crashed: u64,
+    from_crashed: u64,
     /// Number of messages rejected because of a forged sender.
     forgeries_rejected: u64,
 }
@@ -52,7 +53,8 @@ pub fn check(run: &Run) -> Result<(), String> {
         + counters.forgeries_rejected
         + counters.omitted
         + counters.no_channel
-        + counters.to_crashed;
+        + counters.to_crashed
+        + counters.from_crashed;
     if completed > created {
         return Err(format!(
             "{completed} copies were received or dropped, but only {created} were created: {counters:?}"
@@ -79,6 +81,7 @@ pub fn check(run: &Run) -> Result<(), String> {
         omitted: counters.omitted,
         no_channel: counters.no_channel,
         to_crashed: counters.to_crashed,
+        from_crashed: counters.from_crashed,
         forgeries_rejected: counters.forgeries_rejected,
     };
     if counted != traced {
@@ -152,6 +155,7 @@ fn count_messages(trace: &Trace) -> Result<(MessageCounts, BTreeMap<u64, InFligh
                 DropReason::Overflow(_) => traced.overflowed += 1,
                 DropReason::Partitioned(_) => traced.partitioned += 1,
                 DropReason::NotSent(_) | DropReason::NotReceived(_) => traced.omitted += 1,
+                DropReason::SenderCrashed(_) => traced.from_crashed += 1,
                 DropReason::NoChannel => traced.no_channel += 1,
                 DropReason::Down(_) => traced.to_crashed += increment,
                 DropReason::ForgeryRejected(_) => traced.forgeries_rejected += 1,

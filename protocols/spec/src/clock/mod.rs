@@ -26,7 +26,7 @@ pub use any::{AnyClock, AnyTime, ClockKind};
 pub use hybrid::{HybridClock, HybridTime};
 pub use lamport::{LamportClock, LamportTime};
 pub use matrix::{MatrixClock, MatrixTime};
-pub use port::{Clocked, Indication, Timed};
+pub use port::{Clocked, Indication, Request, Timed};
 pub use vector::{VectorClock, VectorTime};
 pub use version_vector::VersionVector;
 pub use wall::{Millis, WallClock, WallTime};

@@ -1,4 +1,4 @@
-//! The port of a multicast that timestamps its broadcast and delivery events.
+//! The port of a process that timestamps its events: multicasts, point-to-point messages and local events.
 
 use core::fmt;
 use core::marker::PhantomData;
@@ -9,17 +9,38 @@ use sim_core::kernel::prelude::*;
 use super::Timestamp;
 use crate::multicast::{Broadcast, Deliver};
 
-/// The wire message: a payload and the timestamp of its broadcast.
+/// The wire message: a payload and the timestamp of its send event.
 #[payload]
 #[display("Timed{{{payload} {at}}}")]
 pub struct Timed<P, T> {
-    /// The timestamp of the broadcast event.
+    /// The timestamp of the event.
     pub at: T,
     /// The application payload.
     pub payload: P,
 }
 
-/// An indication that reports a broadcast or a delivery together with its timestamp.
+/// A request for a timestamped event.
+#[payload]
+pub enum Request<P> {
+    /// Multicasts a payload.
+    Multicast(Broadcast<P>),
+    /// Sends a payload to one process.
+    Send(NodeId, P),
+    /// Records a local event with a label.
+    Local(P),
+}
+
+impl<P: fmt::Display> fmt::Display for Request<P> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Request::Multicast(multicast) => multicast.fmt(f),
+            Request::Send(to, payload) => write!(f, "Send {payload} to {to}"),
+            Request::Local(label) => write!(f, "Local {label}"),
+        }
+    }
+}
+
+/// An indication that reports an event together with its timestamp.
 #[payload]
 pub enum Indication<P, T> {
     /// This process broadcast a payload with this timestamp.
@@ -33,6 +54,19 @@ pub enum Indication<P, T> {
         /// The timestamp of the corresponding broadcast event.
         sent_at: T,
     },
+    /// This process sent a payload to one process.
+    Sent(Timed<P, T>),
+    /// This process received a point-to-point message.
+    Received {
+        /// The sender and the payload.
+        message: Deliver<P>,
+        /// The timestamp of the receive event.
+        timestamp: T,
+        /// The timestamp of the corresponding send event.
+        sent_at: T,
+    },
+    /// This process had a local event.
+    Local(Timed<P, T>),
 }
 
 impl<P, T> Indication<P, T> {
@@ -40,6 +74,9 @@ impl<P, T> Indication<P, T> {
     pub const fn timestamp(&self) -> &T {
         match self {
             Indication::Broadcast(Timed { at: timestamp, .. })
+            | Indication::Sent(Timed { at: timestamp, .. })
+            | Indication::Local(Timed { at: timestamp, .. })
+            | Indication::Received { timestamp, .. }
             | Indication::Delivered { timestamp, .. } => timestamp,
         }
     }
@@ -48,15 +85,20 @@ impl<P, T> Indication<P, T> {
 impl<P: fmt::Display, T: fmt::Display> fmt::Display for Indication<P, T> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Indication::Broadcast(Timed {
-                at: timestamp,
-                payload,
-            }) => write!(f, "{payload} sent at {timestamp}"),
+            // The timestamp comes first, so that a truncated label still shows it.
+            Indication::Broadcast(Timed { at, payload })
+            | Indication::Sent(Timed { at, payload }) => {
+                write!(f, "{at} send {payload}")
+            }
+            Indication::Local(Timed { at, payload }) => write!(f, "{at} local {payload}"),
             Indication::Delivered {
-                message,
-                timestamp,
-                sent_at,
-            } => write!(f, "{message} at {timestamp}, sent at {sent_at}"),
+                message, timestamp, ..
+            }
+            | Indication::Received {
+                message, timestamp, ..
+            } => {
+                write!(f, "{timestamp} receive {message}")
+            }
         }
     }
 }
@@ -81,6 +123,6 @@ pub struct Clocked<P, T, G> {
 }
 
 impl<P: Payload, T: Timestamp, G: Guarantee> Port for Clocked<P, T, G> {
-    type Request = Broadcast<P>;
+    type Request = Request<P>;
     type Indication = Indication<P, T>;
 }

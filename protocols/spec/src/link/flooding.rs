@@ -77,8 +77,6 @@ impl Ttl {
 pub struct Flooded<M> {
     /// The origin and its sequence number. Messages addressed only to neighbors use a separate sequence.
     pub id: MsgId,
-    /// The origin's incarnation. Sequence numbers restart at 0 in each incarnation.
-    pub incarnation: u32,
     /// The destination, relative to the origin.
     pub to: Group,
     /// The remaining TTL, including the hop to the receiver of this copy.
@@ -92,7 +90,6 @@ impl<M> Flooded<M> {
     pub(super) fn map<N>(self, convert: impl FnOnce(M) -> N) -> Flooded<N> {
         Flooded {
             id: self.id,
-            incarnation: self.incarnation,
             to: self.to,
             ttl: self.ttl,
             msg: convert(self.msg),
@@ -103,9 +100,6 @@ impl<M> Flooded<M> {
 impl<M: fmt::Display> fmt::Display for Flooded<M> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Flood{{{}", self.id)?;
-        if self.incarnation > 0 {
-            write!(f, " incarnation {}", self.incarnation)?;
-        }
         if let Group::One(to) = self.to {
             write!(f, " to {to}")?;
         }
@@ -137,7 +131,6 @@ struct HighestTtl {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Flooding<M, Q> {
     ttl: Ttl,
-    incarnation: u32,
     ids: MsgIdGenerator,
     neighbor_ids: MsgIdGenerator,
     seen: SeenSet<SequenceKey>,
@@ -152,7 +145,6 @@ impl<M, Q> Flooding<M, Q> {
     pub const fn new(ttl: Ttl) -> Self {
         Flooding {
             ttl,
-            incarnation: 0,
             ids: MsgIdGenerator::new(),
             neighbor_ids: MsgIdGenerator::new(),
             seen: SeenSet::new(),
@@ -170,7 +162,10 @@ impl<M: Payload, Q: Guarantee> Protocol for Flooding<M, Q> {
 
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match event {
-            Event::Boot(boot) => self.incarnation = boot.incarnation,
+            Event::Boot(boot) => {
+                self.ids.boot(boot.incarnation);
+                self.neighbor_ids.boot(boot.incarnation);
+            }
             Event::Request(Transmit { to, msg }) => self.on_transmit(to, msg, fx),
             Event::Indication(Arrival { from, msg: copy }) => self.on_copy(from, copy, fx),
             Event::Timer(never) => match never {},
@@ -204,7 +199,6 @@ impl<M: Payload, Q: Guarantee> Flooding<M, Q> {
         };
         let flood = Flooded {
             id: ids.next(me),
-            incarnation: self.incarnation,
             to,
             ttl,
             msg,
@@ -289,7 +283,7 @@ fn is_addressed_to(to: Group, me: NodeId) -> bool {
 const fn sequence_key<M>(copy: &Flooded<M>) -> SequenceKey {
     SequenceKey {
         origin: copy.id.origin,
-        incarnation: copy.incarnation,
+        incarnation: copy.id.incarnation,
         neighbors_only: is_neighbors_only(copy.to),
     }
 }
@@ -311,8 +305,7 @@ mod tests {
     fn flood(origin: u32, seq: u32, to: Group, ttl: Ttl) -> Flooded<u8> {
         let origin = NodeId(origin);
         Flooded {
-            id: MsgId { origin, seq },
-            incarnation: 0,
+            id: MsgId::new(origin, seq),
             to,
             ttl,
             msg: 7,
@@ -459,7 +452,10 @@ mod tests {
         let mut harness = new_harness(Ttl::Unlimited);
         let first = flood(1, 0, Group::One(NodeId(0)), Ttl::Hops(1));
         let second = Flooded {
-            incarnation: 1,
+            id: MsgId {
+                incarnation: 1,
+                ..first.id
+            },
             ..first.clone()
         };
         for copy in [&second, &first] {
@@ -481,7 +477,10 @@ mod tests {
             msg: 7,
         };
         let restarted = Flooded {
-            incarnation: 3,
+            id: MsgId {
+                incarnation: 3,
+                ..own.id
+            },
             ..own
         };
         assert_eq!(
@@ -494,11 +493,9 @@ mod tests {
     fn display_shows_id_destination_and_ttl() {
         let copy = flood(1, 4, Group::One(NodeId(2)), Ttl::Hops(3));
         assert_eq!(format!("{copy}"), "Flood{1.4 to n2 ttl 3 7}");
-        let copy = Flooded {
-            incarnation: 2,
-            ..flood(1, 4, Group::All, Ttl::Unlimited)
-        };
-        assert_eq!(format!("{copy}"), "Flood{1.4 incarnation 2 7}");
+        let mut copy = flood(1, 4, Group::All, Ttl::Unlimited);
+        copy.id.incarnation = 2;
+        assert_eq!(format!("{copy}"), "Flood{1'2.4 7}");
     }
 
     /// A minimal network that simulates a flood from node 0 without the engine.

@@ -100,7 +100,7 @@ impl<P: Payload> Protocol for DoubleEcho<P> {
 
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match event {
-            Event::Boot(_) => (),
+            Event::Boot(boot) => self.send_phase.ids.boot(boot.incarnation),
             Event::Request(Broadcast(payload)) => self.on_broadcast(payload, fx),
             Event::Indication(Arrival { from, msg }) => match msg {
                 DoubleEchoMessage::Send { id, payload } => self.on_send(from, id, payload, fx),
@@ -207,10 +207,7 @@ mod tests {
     type Layer = DoubleEcho<u8>;
     type Message = DoubleEchoMessage<u8>;
 
-    const ID: MsgId = MsgId {
-        origin: NodeId(1),
-        seq: 0,
-    };
+    const ID: MsgId = MsgId::new(NodeId(1), 0);
 
     /// Returns a harness for process 0 of 4 with f = 1. Three `Echo` or two `Ready` messages trigger `Ready`, and three
     /// `Ready` messages trigger delivery.
@@ -324,10 +321,7 @@ mod tests {
     fn drops_messages_with_invalid_origin() {
         let mut harness = setup(None);
         assert_eq!(receive(&mut harness, 2, send(7)), []);
-        let id = MsgId {
-            origin: NodeId(4),
-            seq: 0,
-        };
+        let id = MsgId::new(NodeId(4), 0);
         let payload = 7;
         assert_eq!(
             receive(&mut harness, 2, DoubleEchoMessage::Echo { id, payload }),

@@ -74,7 +74,7 @@ impl<P: Payload> Protocol for AuthenticatedEcho<P> {
 
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match event {
-            Event::Boot(_) => (),
+            Event::Boot(boot) => self.send_phase.ids.boot(boot.incarnation),
             Event::Request(Broadcast(payload)) => self.on_broadcast(payload, fx),
             Event::Indication(Arrival { from, msg }) => match msg {
                 EchoMessage::Send { id, payload } => self.on_send(from, id, payload, fx),
@@ -148,10 +148,7 @@ mod tests {
     type Layer = AuthenticatedEcho<u8>;
 
     fn id(origin: u32, seq: u32) -> MsgId {
-        MsgId {
-            origin: NodeId(origin),
-            seq,
-        }
+        MsgId::new(NodeId(origin), seq)
     }
 
     /// Returns a harness for process 0 of 4 with f = 1.

@@ -11,7 +11,7 @@ use crate::seen::SeenSet;
 /// The ID generator for local broadcasts and the set of messages that this process has echoed.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct SendPhase {
-    ids: MsgIdGenerator,
+    pub(super) ids: MsgIdGenerator,
     pub(super) sent_echo: SeenSet,
 }
 

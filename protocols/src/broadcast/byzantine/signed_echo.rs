@@ -80,8 +80,8 @@ pub struct SignedEcho<P> {
     keys: SignatureKeys,
     send_phase: SendPhase,
     delivered: SeenSet,
-    /// Local broadcasts that do not yet have a quorum of signatures, by sequence number.
-    pending: BTreeMap<u32, PendingBroadcast<P>>,
+    /// Local broadcasts that do not yet have a quorum of signatures, by ID.
+    pending: BTreeMap<MsgId, PendingBroadcast<P>>,
 }
 
 /// A local broadcast and the signatures collected for it so far.
@@ -113,7 +113,7 @@ impl<P: Payload> Protocol for SignedEcho<P> {
 
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match event {
-            Event::Boot(_) => (),
+            Event::Boot(boot) => self.send_phase.ids.boot(boot.incarnation),
             Event::Request(Broadcast(payload)) => self.on_broadcast(payload, fx),
             Event::Indication(Arrival { from, msg }) => match msg {
                 SignedEchoMessage::Send { id, payload } => self.on_send(from, id, &payload, fx),
@@ -136,7 +136,7 @@ impl<P: Payload> SignedEcho<P> {
             payload: payload.clone(),
             certificate: BTreeMap::new(),
         };
-        self.pending.insert(id.seq, pending);
+        self.pending.insert(id, pending);
         fx.send(Group::All, SignedEchoMessage::Send { id, payload });
     }
 
@@ -158,7 +158,7 @@ impl<P: Payload> SignedEcho<P> {
             return;
         }
         // A missing entry means that the broadcast already has a quorum or does not exist.
-        let Some(pending) = self.pending.get_mut(&id.seq) else {
+        let Some(pending) = self.pending.get_mut(&id) else {
             return;
         };
         let statement = (ECHO_DOMAIN, id, &pending.payload);
@@ -174,7 +174,7 @@ impl<P: Payload> SignedEcho<P> {
         if let Some(PendingBroadcast {
             payload,
             certificate,
-        }) = self.pending.remove(&id.seq)
+        }) = self.pending.remove(&id)
         {
             let certificate = certificate
                 .into_iter()
@@ -284,10 +284,7 @@ mod tests {
     type Message = SignedEchoMessage<u8>;
 
     fn id(origin: u32, seq: u32) -> MsgId {
-        MsgId {
-            origin: NodeId(origin),
-            seq,
-        }
+        MsgId::new(NodeId(origin), seq)
     }
 
     fn keys(scheme: SignatureScheme) -> SignatureKeys {

@@ -74,7 +74,7 @@ impl<P: Payload, G: AtLeast<Reliable>> Protocol for CausalPast<P, G> {
 
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match event {
-            Event::Boot(_) => (),
+            Event::Boot(boot) => self.ids.boot(boot.incarnation),
             Event::Request(Broadcast(payload)) => self.on_broadcast(payload, fx),
             Event::Indication(Deliver { payload: data, .. }) => self.on_data(data, fx),
             Event::Timer(never) => match never {},
@@ -157,7 +157,7 @@ mod tests {
 
     fn data_message(origin: u32, seq: u32, payload: char) -> DataMessage<char> {
         let origin = NodeId(origin);
-        let id = MsgId { origin, seq };
+        let id = MsgId::new(origin, seq);
         DataMessage { id, payload }
     }
 

@@ -150,10 +150,10 @@ impl<P: Payload, G: AtLeast<BestEffort>> Protocol for Isis<P, G> {
             }
             Event::Indication(Either::Right(Deliver { origin, payload })) => match payload {
                 IsisMessage::Data { seq, payload } => {
-                    self.on_data(MsgId { origin, seq }, payload, fx);
+                    self.on_data(MsgId::new(origin, seq), payload, fx);
                 }
                 IsisMessage::Final { seq, priority } => {
-                    self.on_final(MsgId { origin, seq }, priority, fx);
+                    self.on_final(MsgId::new(origin, seq), priority, fx);
                 }
             },
             Event::Timer(never) => match never {},

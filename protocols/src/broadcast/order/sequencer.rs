@@ -147,7 +147,7 @@ impl<P: Payload, G: AtLeast<BestEffort>> Protocol for FixedSequencer<P, G> {
 
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match event {
-            Event::Boot(_) => (),
+            Event::Boot(boot) => self.ids.boot(boot.incarnation),
             Event::Request(Broadcast(payload)) => self.on_broadcast(payload, fx),
             Event::Indication(Either::Left(Arrival { from, msg })) => {
                 self.on_unicast(from, msg, fx)
@@ -416,10 +416,7 @@ mod tests {
         }
     }
 
-    const ID: MsgId = MsgId {
-        origin: NodeId(1),
-        seq: 0,
-    };
+    const ID: MsgId = MsgId::new(NodeId(1), 0);
 
     #[test]
     fn ub_sequencer_broadcasts_submitted_messages() {

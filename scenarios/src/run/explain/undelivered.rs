@@ -116,6 +116,9 @@ impl<'a> UndeliveredMessage<'a> {
             DropReason::ForgeryRejected(_) => {
                 format!("{subject} was rejected because its sender was forged")
             }
+            DropReason::SenderCrashed(_) => {
+                format!("{subject} was still queued when the sender crashed")
+            }
             DropReason::NoChannel => {
                 format!("{subject} was dropped because the nodes are not neighbors")
             }

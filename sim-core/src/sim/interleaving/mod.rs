@@ -102,6 +102,7 @@ impl AnyEngine<'_> {
     pub(super) fn take_over(&mut self) -> Vec<PendingEvent> {
         self.faults.end_all();
         self.release_held();
+        self.flush_queues();
         self.expiries = None;
         let mut pending = Vec::new();
         self.drain_queue(&mut pending);

@@ -130,6 +130,13 @@ impl Channels {
         Some(departure)
     }
 
+    /// Makes the transmit queue of a channel empty. On a shared medium, the reserved time stays unused instead.
+    pub(crate) fn clear_queue(&mut self, from: NodeId, to: NodeId) {
+        if let Some(channel) = self.channels.get_mut(&(from, to)) {
+            (channel.busy_until, channel.consumed) = (0, 0);
+        }
+    }
+
     /// Returns the arrival time on a FIFO channel, which is the later of `at` and the previous arrival.
     pub(crate) fn fifo_arrival(&mut self, from: NodeId, to: NodeId, at: SimTime) -> SimTime {
         let channel = self.channels.entry((from, to)).or_default();

@@ -74,8 +74,7 @@ impl AnyEngine<'_> {
                 self.suspend_deadlines(self.event_log.last_event(), at);
             }
             if self.schedule_arrival(to, at, slot) == 0 {
-                let remaining = self.net.in_flight.get(slot).remaining;
-                self.set_expected_copies(slot, remaining - 1);
+                self.release_copy(to, slot);
             }
         }
     }

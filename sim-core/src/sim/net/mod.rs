@@ -7,6 +7,7 @@ mod in_flight;
 pub(crate) mod link_trace;
 pub(crate) mod model;
 mod packets;
+mod queued;
 mod receive;
 pub(crate) mod script;
 mod send;
@@ -25,6 +26,7 @@ use channels::Channels;
 use held::HeldMessage;
 use in_flight::InFlight;
 use model::NetworkModel;
+use queued::TransmitQueues;
 use script::SendCounts;
 
 /// A bit that is set in the entity of a draw to get a second, independent random stream under the same key.
@@ -38,6 +40,7 @@ pub(crate) struct NetworkState {
     channels: Channels,
     /// Send counters for matching copies against a message script.
     send_counts: SendCounts,
+    queued: TransmitQueues,
     /// Copies that are waiting for a partition to heal.
     held: Vec<HeldMessage>,
     keys: NetworkKeys,
@@ -74,6 +77,7 @@ impl NetworkState {
             in_flight: InFlight::new(),
             channels: Channels::default(),
             send_counts: SendCounts::default(),
+            queued: TransmitQueues::new(),
             held: Vec::new(),
             keys: NetworkKeys {
                 loss: key(Purpose::Loss),

@@ -148,6 +148,11 @@ impl AnyEngine<'_> {
     pub(crate) fn lose_in_flight(&mut self, to: NodeId, copy: ScheduledEvent, fault: u32) {
         let slot = envelope_slot(copy);
         self.drop_copy(to, slot, DropReason::Lost(fault));
+        self.release_copy(to, slot);
+    }
+
+    /// Removes one expected arrival of a message, and frees the payload after the last one.
+    pub(crate) fn release_copy(&mut self, to: NodeId, slot: u32) {
         let copy = self.net.in_flight.arrive(slot, to, &self.net.model.overlay);
         if copy.is_last_copy {
             self.cluster.free(ValueRef::Message(copy.body));
@@ -179,7 +184,6 @@ impl AnyEngine<'_> {
         if network.overlay.neighbor_index(from, to).is_none() {
             return Err(DropReason::NoChannel);
         }
-        let keys = self.net.keys;
         if let Some(fault) = self.processes.send_omission(from, to, ordinal) {
             return Err(DropReason::NotSent(fault));
         }
@@ -187,16 +191,35 @@ impl AnyEngine<'_> {
             return Err(DropReason::ForgeryRejected(fault));
         }
         let (model, now) = (network.channel_model(from, to), self.scheduler.now());
-        let partition = self.faults.partition_between(from, to);
-        if let Some(fault) = partition.filter(|_| !network.buffer_during_partition) {
-            return Err(DropReason::Partitioned(fault));
-        }
         let channels = &mut self.net.channels;
         let departure = channels
             .departure(now, model, network.shared_medium, copy)
             .ok_or(DropReason::Overflow(model.fault_numbers.overflow))?;
+        if departure > now {
+            self.queue_copy(copy, departure);
+            return Ok(1);
+        }
+        self.depart(network, copy)
+    }
+
+    /// Applies the network's faults to a copy that leaves its sender now. Returns the number of arrivals that were
+    /// scheduled, or the reason that the copy was dropped.
+    pub(crate) fn depart(
+        &mut self,
+        network: &NetworkModel,
+        copy: Transit,
+    ) -> Result<u32, DropReason> {
+        let Transit {
+            from, to, ordinal, ..
+        } = copy;
+        let (model, departure) = (network.channel_model(from, to), self.scheduler.now());
+        let partition = self.faults.partition_between(from, to);
+        if let Some(fault) = partition.filter(|_| !network.buffer_during_partition) {
+            return Err(DropReason::Partitioned(fault));
+        }
+        let keys = self.net.keys;
         // Loss occurs after transmission, so a lost message still consumes bandwidth.
-        if channels.is_lost(now, &keys, model, copy) {
+        if self.net.channels.is_lost(departure, &keys, model, copy) {
             return Err(DropReason::Lost(model.fault_numbers.loss));
         }
         let is_corrupted = !model.corrupt.is_never() && {
@@ -453,7 +476,7 @@ impl AnyEngine<'_> {
     }
 
     /// Records that the copy for `to` was dropped in transit.
-    fn drop_copy(&mut self, to: NodeId, slot: u32, reason: DropReason) {
+    pub(crate) fn drop_copy(&mut self, to: NodeId, slot: u32, reason: DropReason) {
         let counters = self.event_log.counters_mut();
         let (counter, kind) = match reason {
             DropReason::Lost(_) => (&mut counters.lost, EventKind::Lost),
@@ -464,6 +487,7 @@ impl AnyEngine<'_> {
             DropReason::ForgeryRejected(_) => {
                 (&mut counters.forgeries_rejected, EventKind::ForgeryRejected)
             }
+            DropReason::SenderCrashed(_) => (&mut counters.from_crashed, EventKind::SenderCrashed),
             DropReason::NoChannel => (&mut counters.no_channel, EventKind::NoChannel),
             DropReason::NotReceived(_) | DropReason::Down(_) => {
                 unreachable!("receiver-side drops should be recorded by drop_at_receiver")
@@ -474,7 +498,11 @@ impl AnyEngine<'_> {
     }
 
     fn drop_copy_as(&mut self, kind: EventKind, to: NodeId, slot: u32, reason: DropReason) {
-        let fault = reason.fault().unwrap_or(u32::MAX);
+        // A crash fires once, however many copies it discards.
+        let fault = reason
+            .fault()
+            .filter(|_| !matches!(reason, DropReason::SenderCrashed(_)));
+        let fault = fault.unwrap_or(u32::MAX);
         self.record_copy_event(kind, to, slot, fault, |msg, text| TraceEventKind::Drop {
             msg,
             peer: to,

@@ -29,6 +29,7 @@ impl AnyEngine<'_> {
         self.emit_output(|| Output::Crashed(node, fault));
         self.lose_writes(node, event);
         self.clear_volatile_state(node, event);
+        self.discard_queues(node, fault);
         true
     }
 

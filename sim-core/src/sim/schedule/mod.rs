@@ -29,6 +29,8 @@ pub enum ScheduledEvent {
     Resume,
     /// The next step of an interleaving is due.
     Step,
+    /// A message copy for the given node leaves the transmit queue.
+    Departure(u32),
 }
 
 /// Number of bits of a handle that hold the slot.
@@ -46,6 +48,7 @@ impl ScheduledEvent {
             ScheduledEvent::Fault(slot) => (4, slot),
             ScheduledEvent::Resume => (5, 0),
             ScheduledEvent::Step => (6, 0),
+            ScheduledEvent::Departure(to) => (7, to),
         };
         assert!(
             slot < 1 << SLOT_BITS,
@@ -64,7 +67,8 @@ impl ScheduledEvent {
             3 => ScheduledEvent::Job(slot),
             4 => ScheduledEvent::Fault(slot),
             5 => ScheduledEvent::Resume,
-            _ => ScheduledEvent::Step,
+            6 => ScheduledEvent::Step,
+            _ => ScheduledEvent::Departure(slot),
         }
     }
 }

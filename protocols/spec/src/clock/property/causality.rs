@@ -20,15 +20,15 @@ pub(super) struct Causality<P, T> {
     events: Vec<StampedEvent<P, T>>,
     /// The index of each process's latest event.
     last: BTreeMap<NodeId, usize>,
-    /// The index of each broadcast event, keyed by the fields that identify it in a delivery: sender, payload and
+    /// The index of each send event, keyed by the fields that identify it in a receipt: sender, payload and
     /// timestamp.
-    broadcasts: BTreeMap<(NodeId, P, T), usize>,
+    sends: BTreeMap<(NodeId, P, T), usize>,
     failures: FailurePattern,
     /// The number of events that were not recorded because [`EVENTS_MAX`] was reached.
     pub(super) unchecked: u64,
 }
 
-/// A timestamped broadcast or delivery event.
+/// A timestamped event.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct StampedEvent<P, T> {
     pub(super) node: NodeId,
@@ -45,7 +45,7 @@ impl<P: Payload, T: Timestamp> Causality<P, T> {
         Causality {
             events: Vec::new(),
             last: BTreeMap::new(),
-            broadcasts: BTreeMap::new(),
+            sends: BTreeMap::new(),
             failures: FailurePattern::new(),
             unchecked: 0,
         }
@@ -73,16 +73,20 @@ impl<P: Payload, T: Timestamp> Causality<P, T> {
         let index = self.events.len();
         let before = self.last.insert(node, index);
         let cause = match indication {
-            Indication::Broadcast(timed) => {
+            Indication::Local(_) => None,
+            Indication::Broadcast(timed) | Indication::Sent(timed) => {
                 let key = (node, timed.payload.clone(), timed.at.clone());
-                self.broadcasts.insert(key, index);
+                self.sends.insert(key, index);
                 None
             }
             Indication::Delivered {
                 message, sent_at, ..
+            }
+            | Indication::Received {
+                message, sent_at, ..
             } => {
                 let key = (message.origin, message.payload.clone(), sent_at.clone());
-                self.broadcasts.get(&key).copied()
+                self.sends.get(&key).copied()
             }
         };
         let mut past = alloc::vec![0; index.div_ceil(64)];

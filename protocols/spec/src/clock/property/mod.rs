@@ -1,7 +1,7 @@
 //! Properties of logical clocks and their checkers (Lamport 1978; Mattern 1989).
 //!
 //! The checkers compare timestamps with the true happens-before relation, which they derive from the indications at the
-//! port. Each event of a process follows the previous event of that process, and a delivery follows its broadcast. A
+//! port. Each event of a process follows the previous event of that process, and a receipt follows its send event. A
 //! process has a single history across all its incarnations.
 //!
 //! The timestamps of a Byzantine process are not checked, but causality still passes through its events.
@@ -15,7 +15,7 @@ use sim_core::kernel::port::Payload;
 use sim_core::kernel::property::{Adapted, Property, PropertyInfo};
 
 use super::Timestamp;
-use super::port::{Clocked, Indication};
+use super::port::{Clocked, Indication, Request};
 use crate::multicast::property::{self as of_multicast, Guarantees};
 use crate::property_table::properties;
 pub use clock_condition::{ClockCondition, Rule};
@@ -48,10 +48,13 @@ pub fn checker<P: Payload, T: Timestamp, G: Guarantees>(
         // timestamps.
         Some(Box::new(Adapted::new(
             of_multicast::checker::<P, G>(name, nodes)?,
-            |request| Some(request),
+            |request| match request {
+                Request::Multicast(multicast) => Some(multicast),
+                Request::Send(..) | Request::Local(_) => None,
+            },
             |indication| match indication {
                 Indication::Delivered { message, .. } => Some(message),
-                Indication::Broadcast(_) => None,
+                _ => None,
             },
         )))
     })
