@@ -8,11 +8,12 @@ use sim_core::kernel::id::NodeId;
 use sim_core::kernel::interposer::Interposer;
 use sim_core::kernel::invariant::Invariant;
 use sim_core::kernel::message_kinds::message_kinds;
-use sim_core::kernel::port::Req;
+use sim_core::kernel::port::{Ind, Req};
 use sim_core::kernel::property::{Metric, PropertyInfo as PropertyAbout, RunEnd};
 use sim_core::kernel::protocol::Protocol;
 use sim_core::kernel::protocol_spec::ExternalProgram;
 use sim_core::kernel::time::SimDuration;
+use sim_core::kernel::wire;
 use sim_core::sim::{AnyEngine, PropertyVerdict};
 use spec::link::{AnyFrame, Hop};
 
@@ -374,6 +375,10 @@ impl<R: RunnableSpec> ConfiguredProtocol for ConfiguredSpec<R> {
 
     fn marks(&self) -> Vec<&'static str> {
         names(&[R::MARKS, marks::COMMON].concat(), |mark| mark.name)
+    }
+
+    fn describe_indication(&self, bytes: &[u8]) -> Option<String> {
+        wire::decode::<Ind<R::Port>>(bytes).map(|indication| indication.to_string())
     }
 
     fn build_engine<'s>(&self, experiment: Experiment) -> Box<AnyEngine<'s>> {

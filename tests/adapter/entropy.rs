@@ -8,7 +8,7 @@
 use std::collections::HashSet;
 use std::time::Instant;
 
-use scenarios::run::{RunOptions, Verdict, keys_from_seed, playback, real_time_engine, run};
+use scenarios::run::{RunOptions, Verdict, playback, real_time_engine, run};
 use sim_core::kernel::time::SimTime;
 use sim_core::sim::{BootState, InstanceConfig};
 use stormglass::adapter::{Context, Packet, StateMachine, host};
@@ -125,7 +125,7 @@ fn real_time_outputs_do_not_depend_on_the_event_loop() {
     let scenario = parse::<Interposed>(FIELDS).unwrap();
     let outputs = |hash_sets_per_iteration: usize| {
         let instance = InstanceConfig::all_nodes(2, 7);
-        let mut engine = real_time_engine(&scenario, instance, keys_from_seed(0), None);
+        let mut engine = real_time_engine(&scenario, instance, None);
         engine
             .start(&[0, 1].map(|id| BootState::initial(NodeId(id))))
             .unwrap();

@@ -4,8 +4,7 @@ use std::collections::BTreeSet;
 
 use scenarios::format::Scenario;
 use scenarios::run::{
-    AssertionStatus, PartRun, Run, SharedHistory, evaluate_outcome, keys_from_seed,
-    real_time_limitations,
+    AssertionStatus, PartRun, Run, SharedHistory, evaluate_outcome, real_time_limitations,
 };
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::time::SimTime;
@@ -20,8 +19,7 @@ fn run_parts(scenario: &Scenario, parts: Vec<InstanceConfig>) -> SimOutcome {
         parts.iter().map(|part| part.local_nodes.clone()).collect();
     let histories: Vec<SharedHistory> = parts.iter().map(|_| SharedHistory::default()).collect();
     let create_engine = |(part, history): (InstanceConfig, &SharedHistory)| {
-        let keys = keys_from_seed(scenario.seed);
-        scenarios::run::real_time_engine(scenario, part, keys, Some(SharedHistory::clone(history)))
+        scenarios::run::real_time_engine(scenario, part, Some(SharedHistory::clone(history)))
     };
     let mut parts: Vec<Box<AnyEngine<'static>>> = parts
         .into_iter()
@@ -79,7 +77,13 @@ fn run_parts(scenario: &Scenario, parts: Vec<InstanceConfig>) -> SimOutcome {
             outcome: part.end(stop_reason, idle_since),
             observations: observed.take(),
         });
-    scenarios::run::merge_parts(scenario, parts.collect(), stop_reason, idle_since)
+    let parts = parts.collect();
+    scenarios::run::DistributedRun {
+        parts,
+        stop_reason,
+        idle_since,
+    }
+    .merge(scenario)
 }
 
 /// The suffix of the message from `real_time_limitations` for an invariant that cannot be checked across OS processes.

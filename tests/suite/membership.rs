@@ -2,7 +2,7 @@
 
 use builtin::builtin_registry;
 use scenarios::format::{Overrides, Scenario, Sources, read};
-use scenarios::run::{AssertionStatus, RunOptions, keys_from_seed};
+use scenarios::run::{AssertionStatus, RunOptions};
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::time::{SimDuration, SimTime};
 use sim_core::sim::{BootState, InstanceConfig, Output};
@@ -197,7 +197,7 @@ fn churn_continues_in_later_incarnation() {
         injected_faults: [0].into(),
         ..InstanceConfig::all_nodes(3, 1)
     };
-    let mut engine = scenarios::run::real_time_engine(&scenario, part, keys_from_seed(0), None);
+    let mut engine = scenarios::run::real_time_engine(&scenario, part, None);
     let second = BootState {
         incarnation: 1,
         ..BootState::initial(node)

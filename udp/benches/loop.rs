@@ -177,7 +177,6 @@ impl Listener for BenchListener {
 fn transport_config(local_nodes: &[NodeId], addresses: &[SocketAddr]) -> TransportConfig {
     TransportConfig {
         keys: None,
-        encryption: None,
         cluster: "bench".to_owned(),
         addresses: addresses.to_vec(),
         group: None,
@@ -204,6 +203,7 @@ fn run_event_loop(
             file: String::new(),
             instance: InstanceConfig::all_nodes(2, 1),
             keys: Vec::new(),
+            alignment: None,
         };
         let path = directory.join("bench.recording");
         let _ = std::fs::remove_file(&path);

@@ -31,6 +31,11 @@ impl Clock {
         }
     }
 
+    /// Returns the clock whose time zero is at `epoch` on the [monotonic clock](monotonic_time).
+    pub(crate) const fn from_monotonic_epoch(epoch: i64) -> Clock {
+        Clock { epoch }
+    }
+
     /// Returns a clock whose current time is `time`.
     #[must_use]
     pub fn with_current_time(&self, time: SimTime) -> Clock {
@@ -79,7 +84,7 @@ impl Clock {
 }
 
 /// Reads this process's monotonic clock, in nanoseconds.
-fn monotonic_time() -> i64 {
+pub(crate) fn monotonic_time() -> i64 {
     static ORIGIN: LazyLock<Instant> = LazyLock::new(Instant::now);
     i64::try_from(ORIGIN.elapsed().as_nanos()).unwrap_or(i64::MAX)
 }

@@ -29,7 +29,6 @@ use sim_core::sim::{AnyEngine, BootState, InputError, Output};
 use crate::clock::Clock;
 use crate::platform;
 use crate::recording::{Entry, RecordingWriter};
-use crate::sockets::Sockets;
 use crate::stats::{LoopStats, ReceiveOutcome};
 use crate::store::Store;
 
@@ -66,17 +65,16 @@ pub struct EventLoop<'a> {
 
 impl<'a> EventLoop<'a> {
     fn new(
-        config: TransportConfig,
-        sockets: Sockets,
+        transport: Transport,
         engine: &'a mut AnyEngine<'static>,
         clock: Clock,
     ) -> EventLoop<'a> {
-        let is_whole_cluster = config.local_nodes.len() == config.addresses.len();
+        let is_whole_cluster = transport.has_all_nodes();
         EventLoop {
             termination: Termination::new(engine.limits(), is_whole_cluster),
             engine,
             pacer: Pacer::new(clock),
-            transport: Transport::new(config, sockets),
+            transport,
             journal: Journal::default(),
             last_activity: SimTime::ZERO,
             last_report: SimTime::ZERO,
@@ -244,7 +242,9 @@ impl<'a> EventLoop<'a> {
         for output in outputs.drain(..) {
             match output {
                 Output::Sent(packet) => self.transport.enqueue(packet),
-                Output::Indicated(node, bytes) => listener.on_indication(node, &bytes),
+                Output::Indicated(node, bytes) => {
+                    listener.on_indication(self.last_activity, node, &bytes)
+                }
                 Output::Restarted(node, incarnation) => {
                     self.transport.set_incarnation(node, incarnation)
                 }
@@ -283,6 +283,9 @@ impl<'a> EventLoop<'a> {
             received,
         };
         let command = listener.command(&status);
+        if matches!(command, LoopCommand::Drain(_)) && !self.termination.is_draining() {
+            self.journal.record(|| Entry::Interrupted(now))?;
+        }
         if self
             .termination
             .decide(command, &status, listener.is_open())

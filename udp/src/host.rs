@@ -122,7 +122,6 @@ pub struct Host<'a> {
     me: NodeId,
     peers: &'a Peers,
     key: Option<SecretKey>,
-    is_encrypted: bool,
     state: Option<(PathBuf, OpenMode)>,
     name: Option<String>,
     recording: Option<PathBuf>,
@@ -138,7 +137,6 @@ impl<'a> Host<'a> {
             me,
             peers,
             key: None,
-            is_encrypted: false,
             state: None,
             name: None,
             recording: None,
@@ -147,21 +145,12 @@ impl<'a> Host<'a> {
         }
     }
 
-    /// Sets the node's secret key. A shared key for each peer is derived from `secret` and the peer's public key, and
-    /// authenticates every datagram exchanged with that peer. The protocol gets the shared keys in
-    /// [`NodeContext::keys`].
+    /// Sets the node's secret key. Every datagram is then [authenticated and encrypted](crate::encryption). The state file
+    /// and the recording are not encrypted. The protocol gets a shared key for each peer in [`NodeContext::keys`].
     #[must_use]
     pub fn key(mut self, secret: SecretKey) -> Self {
         self.key = Some(secret);
         self
-    }
-
-    /// Like [`Host::key`], but also [encrypts](crate::encryption) every datagram. All nodes of a cluster must use the
-    /// same mode. The state file and the recording are not encrypted.
-    #[must_use]
-    pub fn encrypted(mut self, secret: SecretKey) -> Self {
-        self.is_encrypted = true;
-        self.key(secret)
     }
 
     /// Persists the node's incarnation number and disk writes in the file at `path`. A node without a state file must
@@ -215,7 +204,7 @@ impl<'a> Host<'a> {
         program: impl Fn(&NodeContext) -> P + Send + 'static,
     ) -> Result<NodeHandle<P::Offers>, HostError> {
         let context = self.node_context()?;
-        let sockets = BoundSockets::new(self.transport_config(&context))?;
+        let sockets = BoundSockets::new(self.transport_config())?;
         let (store, boot_state) = self.next_incarnation(std::any::type_name::<P>())?;
         let instance = InstanceConfig {
             disable_network_model: true,
@@ -284,12 +273,11 @@ impl<'a> Host<'a> {
     }
 
     /// Returns the node's transport configuration.
-    fn transport_config(&self, context: &NodeContext) -> TransportConfig {
-        let secret = self.key.as_ref().filter(|_| self.is_encrypted);
+    fn transport_config(&self) -> TransportConfig {
+        let secret = self.key.as_ref();
         let public = self.peers.keys().unwrap_or_default();
         TransportConfig {
-            keys: context.keys.clone(),
-            encryption: secret.map(|secret| StaticKeys::new(self.me, secret, &public)),
+            keys: secret.map(|secret| StaticKeys::new(self.me, secret, &public)),
             cluster: self.peers.cluster().to_owned(),
             addresses: self.peers.addresses(),
             group: self.peers.multicast(),
@@ -322,6 +310,7 @@ impl<'a> Host<'a> {
             file: String::new(),
             instance,
             keys: key.into_iter().collect(),
+            alignment: None,
         }
     }
 }

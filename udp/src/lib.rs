@@ -6,6 +6,7 @@
 #![forbid(unsafe_code)]
 
 pub mod clock;
+pub mod clock_sync;
 pub mod encryption;
 pub mod event_loop;
 pub mod host;

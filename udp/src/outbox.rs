@@ -9,7 +9,7 @@ use std::time::Instant;
 use sim_core::kernel::id::NodeId;
 use sim_core::sim::Packet;
 
-use crate::encryption::{self, Sessions};
+use crate::encryption::{self, Outbound, Sessions};
 use crate::sockets::{SendOutcome, Sockets};
 use crate::stats::MessageStats;
 use crate::wire::{Cluster, DATAGRAM_MAX, Encoder, Message, Recipients, WireLimits};
@@ -46,6 +46,8 @@ pub(crate) struct Outbox {
     /// The current incarnation of each local node.
     incarnations: BTreeMap<NodeId, u32>,
     messages: Vec<(NodeId, Destination, Message)>,
+    /// Encoded datagrams that carry no message.
+    datagrams: Vec<Outbound>,
     backlog: SendQueue,
 }
 
@@ -76,6 +78,7 @@ impl Outbox {
             local_nodes,
             incarnations: BTreeMap::new(),
             messages: Vec::new(),
+            datagrams: Vec::new(),
             backlog: SendQueue::default(),
         }
     }
@@ -131,6 +134,11 @@ impl Outbox {
         };
         self.messages
             .push((socket, Destination::Unicast(*address, to), message));
+    }
+
+    /// Queues an encoded datagram.
+    pub(crate) fn enqueue_datagram(&mut self, from: NodeId, to: NodeId, bytes: Vec<u8>) {
+        self.datagrams.push((from, to, bytes));
     }
 
     /// Merges `packet` into the previous message if both are consecutive copies of the same group send. Returns whether
@@ -214,6 +222,17 @@ impl Outbox {
             &[u8],
         ) -> io::Result<()>,
     ) -> io::Result<()> {
+        for (from, to, bytes) in self.datagrams.drain(..) {
+            if let Some(address) = self.addresses.get(to.index()) {
+                emit(
+                    &mut self.backlog,
+                    stats,
+                    from,
+                    Destination::Unicast(*address, to),
+                    &bytes,
+                )?;
+            }
+        }
         self.messages
             .sort_by_key(|(from, destination, _)| (*from, *destination));
         let mut result = Ok(());

@@ -22,10 +22,11 @@ use sim_core::sim::{
 };
 use sim_core::trace::frame::{FrameFormat, FrameRead};
 
+use crate::clock_sync::Alignment;
 use crate::platform;
 
 /// The first line of a recording, with the format name and version.
-const MAGIC: &[u8] = b"stormglass.recording/1\n";
+const MAGIC: &[u8] = b"stormglass.recording/2\n";
 /// The body of each frame is one postcard-encoded [`Entry`].
 const FRAMES: FrameFormat = FrameFormat {
     checksum: crc32fast::hash,
@@ -43,8 +44,10 @@ pub struct Header {
     pub file: String,
     /// Configuration of the recorded instance.
     pub instance: InstanceConfig,
-    /// Fingerprints of the keys used. Empty if the keys were derived from the seed. A recording never contains a key.
+    /// Fingerprints of the secret keys that a [hosted](crate::host()) protocol used. A recording never contains a key.
     pub keys: Vec<(NodeId, String)>,
+    /// The relation of the instance's clock to the time of the run, if it is known.
+    pub alignment: Option<Alignment>,
 }
 
 /// An entry of a recording.
@@ -66,6 +69,8 @@ pub enum Entry {
     Outputs(Vec<Output>),
     /// The run ended. Holds the reason and the time at which the system became idle, which is `None` if it never did.
     Ended(StopReason, Option<SimTime>),
+    /// A graceful shutdown was requested, for example with Ctrl-C.
+    Interrupted(SimTime),
 }
 
 /// A writer for a recording file.
@@ -366,7 +371,7 @@ impl Replay {
                 }
             }
             Entry::WorkloadStopped => engine.stop_workload(),
-            Entry::Header(_) | Entry::Outputs(_) | Entry::Ended(..) => (),
+            Entry::Header(_) | Entry::Outputs(_) | Entry::Ended(..) | Entry::Interrupted(_) => (),
         }
         Ok(())
     }

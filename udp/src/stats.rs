@@ -16,6 +16,8 @@ pub struct LoopStats {
     pub encryption: EncryptionStats,
     /// Counters for accepted and rejected datagrams and their contents.
     pub datagrams: wire::DecoderStats,
+    /// Inbound datagrams of the [clock synchronization](crate::clock_sync).
+    pub clock_datagrams: u64,
     /// Message counters.
     pub messages: MessageStats,
     /// Datagrams that the kernel dropped because a receive buffer was full.
@@ -109,8 +111,10 @@ impl LoopStats {
         if encryption.datagrams != encryption.decrypted + not_decrypted {
             return Some("encrypted datagrams = decrypted + handshake + rejected");
         }
-        if sockets.received != datagrams.datagrams + not_decrypted + sockets.truncated {
-            return Some("datagrams received = datagrams decoded + not decrypted + truncated");
+        if sockets.received
+            != datagrams.datagrams + self.clock_datagrams + not_decrypted + sockets.truncated
+        {
+            return Some("datagrams received = decoded + clock + not decrypted + truncated");
         }
         if received
             != accepted + not_local + unknown_sender + delay_too_long + malformed + inbox_full

@@ -243,6 +243,10 @@ pub trait ConfiguredProtocol: Debug + Send + Sync {
     fn displays_operations(&self) -> bool {
         false
     }
+    /// Returns the text of an encoded indication, or `None` if it cannot be decoded.
+    fn describe_indication(&self, _bytes: &[u8]) -> Option<String> {
+        None
+    }
     /// Returns the names of the marks that the protocol can emit.
     fn marks(&self) -> Vec<&'static str>;
 

@@ -626,7 +626,7 @@ fn format_duration(ns: f64, bound: SimDuration) -> String {
     clippy::cast_precision_loss,
     reason = "scenario durations are far below 2^53 ns, which is 104 days"
 )]
-fn nanos(time: SimDuration) -> f64 {
+pub(super) fn nanos(time: SimDuration) -> f64 {
     time.as_nanos() as f64
 }
 

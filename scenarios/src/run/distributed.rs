@@ -9,7 +9,7 @@ use sim_core::sim::{Counters, FaultCount, FaultRepair, MarkCount, SimOutcome, St
 use sim_core::trace::{StringId, Trace, TraceEvent, TraceEventKind};
 
 use super::cluster::checks_and_metrics;
-use crate::engine_builder::{EncodedObservation, RecordedObservation};
+use crate::engine_builder::{EncodedObservation, MonitorConfig, RecordedObservation};
 use crate::format::{Scenario, Timing};
 
 /// The outcome and the observations of one part of a distributed run.
@@ -21,17 +21,36 @@ pub struct PartRun {
     pub observations: Vec<RecordedObservation>,
 }
 
-/// Merges the parts of a run and checks the properties on the result. `stop_reason` and `idle_since` describe the whole
-/// run.
-///
-/// The observations of each part come from the `history` argument of [`super::real_time_engine`].
-#[must_use]
-pub fn merge_parts(
+/// The parts of a run. The observations of each part come from the `history` argument of [`super::real_time_engine`].
+#[derive(Clone, Debug)]
+pub struct DistributedRun {
+    /// One part for each OS process.
+    pub parts: Vec<PartRun>,
+    /// The reason that the whole run ended.
+    pub stop_reason: StopReason,
+    /// The time at which the whole system became idle, if it did.
+    pub idle_since: Option<SimTime>,
+}
+
+impl DistributedRun {
+    /// Merges the parts and checks the properties on the result.
+    #[must_use]
+    pub fn merge(&self, scenario: &Scenario) -> SimOutcome {
+        match &self.parts[..] {
+            // The engine of the only part has checked the properties itself.
+            [only] => only.outcome.clone(),
+            _ => merge_parts(scenario, self, &checks_and_metrics(scenario)),
+        }
+    }
+}
+
+/// Merges the parts of a run and checks the properties of `monitors` on the result.
+pub(super) fn merge_parts(
     scenario: &Scenario,
-    parts: Vec<PartRun>,
-    stop_reason: StopReason,
-    idle_since: Option<SimTime>,
+    run: &DistributedRun,
+    monitors: &MonitorConfig,
 ) -> SimOutcome {
+    let (parts, stop_reason, idle_since) = (&run.parts, run.stop_reason, run.idle_since);
     let traces: Vec<Trace> = parts
         .iter()
         .map(|part| part.outcome.trace.clone().unwrap_or_default())
@@ -104,9 +123,7 @@ pub fn merge_parts(
         within: SimDuration::ZERO,
         disruptions,
     };
-    let verdicts = scenario
-        .protocol
-        .check(&checks_and_metrics(scenario), &observed, &end);
+    let verdicts = scenario.protocol.check(monitors, &observed, &end);
     let lost = count_lost_to_crashes(&trace, &observed);
     let mut merged = SimOutcome {
         stop_reason,
@@ -130,7 +147,7 @@ pub fn merge_parts(
     for PartRun { outcome, .. } in parts {
         merged.fingerprint = merged.fingerprint.rotate_left(1) ^ outcome.fingerprint;
         merged.counters.add(&outcome.counters);
-        for (name, mark) in outcome.marks {
+        for (&name, &mark) in &outcome.marks {
             let first = renumber(mark.first);
             let last = (renumber(mark.last.0), mark.last.1);
             let mark = MarkCount {

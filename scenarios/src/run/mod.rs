@@ -19,6 +19,7 @@ mod replications;
 mod simulate;
 mod spans;
 mod time_series;
+mod uncertainty;
 
 use std::collections::BTreeMap;
 use std::ops::DerefMut;
@@ -40,7 +41,7 @@ pub use assertions::{AssertionResult, AssertionStatus, ExplanationStep};
 pub use cluster::keys_from_seed;
 use cluster::{RecordingOptions, build_cluster, enable_recording};
 pub(crate) use cluster::{may_duplicate, property_assertions};
-pub use distributed::{PartRun, merge_parts};
+pub use distributed::{DistributedRun, PartRun};
 use plan::LatencyMode;
 pub use plan::PartitionLayout;
 pub use playback::{Playback, StateChange, StatusChange, playback};
@@ -213,14 +214,15 @@ pub fn run_into(scenario: &Scenario, options: RunOptions, sink: &mut dyn TraceSi
 
 /// Builds an engine that runs one part of a scenario's cluster, including its faults, under a real-time driver.
 ///
-/// `history` receives every observation that the property checkers receive, for use with [`merge_parts`].
+/// `history` receives every observation that the property checkers receive, for use with [`DistributedRun`].
 #[must_use]
 pub fn real_time_engine(
     scenario: &Scenario,
     instance: InstanceConfig,
-    keys: Keys,
     history: Option<SharedHistory>,
 ) -> Box<AnyEngine<'static>> {
+    // The keys of the link layer need not be secret, because the transport authenticates the sender of every message.
+    let keys = keys_from_seed(scenario.seed);
     let mut engine = scenario.protocol.build_engine(Experiment {
         instance: Some(instance),
         history,

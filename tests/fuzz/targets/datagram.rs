@@ -80,7 +80,7 @@ fn chunk<'a>(input: &mut Unstructured<'a>) -> Result<&'a [u8]> {
 
 /// Appends a valid authentication tag.
 fn sealed(mut bytes: Vec<u8>) -> Vec<u8> {
-    bytes.extend(CLUSTER.tag(&bytes, NodeId(0)).unwrap());
+    bytes.extend(CLUSTER.tag(&bytes));
     bytes
 }
 

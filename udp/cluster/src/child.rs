@@ -9,11 +9,11 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::thread;
 
 use scenarios::format::Scenario;
-use scenarios::run::keys_from_seed;
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::time::{SimDuration, SimTime};
 use sim_core::sim::Counters;
 use udp::clock::Clock;
+use udp::clock_sync::Alignment;
 use udp::event_loop::{BoundSockets, Listener, LoopCommand, LoopError, LoopStatus};
 use udp::platform;
 use udp::stats::LoopStats;
@@ -51,9 +51,7 @@ pub fn run_child(
         cluster: config.cluster,
         addresses: config.addresses,
         group: config.group,
-        keys: keys_from_seed(scenario.seed),
-        key_fingerprints: Vec::new(),
-        static_keys: config.static_keys,
+        keys: config.static_keys,
         state_path: directory.join(format!("{id}.redb")),
         open_mode: if config.is_fresh {
             OpenMode::Fresh
@@ -104,7 +102,7 @@ fn run(
         last_report: None,
         drain_command: None,
     };
-    let start_conditions = move |bound: &BoundSockets| {
+    let start_conditions = move |bound: &mut BoundSockets| {
         parent.send(&FromNode::Ready(
             bound.address(id).expect("the node should be local"),
         ));
@@ -125,6 +123,11 @@ fn run(
         thread::spawn(move || forward(input, &parent, &command_sender, &tables, drain));
         Ok(StartConditions {
             clock: Some(Clock::from_epoch(epoch)),
+            // All processes read the clock of this host.
+            alignment: Some(Alignment {
+                run: 0,
+                error: SimDuration::ZERO,
+            }),
             start_time: SimTime::from_nanos(start_ns),
             fired_faults,
             lost_disk: disk_lost.then_some(id),

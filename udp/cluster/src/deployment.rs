@@ -5,13 +5,14 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 
 use scenarios::format::{FaultKind, Scenario, TriggerSpec};
-use scenarios::run::{Keys, ProtocolPanic};
+use scenarios::run::ProtocolPanic;
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::property::Moment;
 use sim_core::kernel::time::SimTime;
 use sim_core::sim::{InstanceConfig, SimOutcome};
 use sim_core::trace::MODEL_VERSION;
 use udp::clock::Clock;
+use udp::clock_sync::Alignment;
 use udp::event_loop::{BoundSockets, Listener, LoopError, LoopOutcome, TransportConfig};
 use udp::host::first_event_number;
 use udp::keys::StaticKeys;
@@ -35,12 +36,8 @@ pub struct Deployment<'a> {
     pub addresses: Vec<SocketAddr>,
     /// The multicast group, if any.
     pub group: Option<SocketAddr>,
-    /// The keys of authenticated links.
-    pub keys: Keys,
-    /// Fingerprints of the keys that were loaded from files.
-    pub key_fingerprints: Vec<(NodeId, String)>,
-    /// The keys that encrypt datagrams. They are required if the scenario has encrypted links, and otherwise ignored.
-    pub static_keys: Option<StaticKeys>,
+    /// The keys that authenticate and encrypt all datagrams, if any. Encrypted links require them.
+    pub keys: Option<StaticKeys>,
     /// Path of the database.
     pub state_path: PathBuf,
     /// Whether to create the database or open an existing one.
@@ -58,6 +55,8 @@ pub struct StartConditions {
     /// The run's clock, if another process has already started it. If `None`, a new clock starts when the deployment is
     /// ready.
     pub clock: Option<Clock>,
+    /// The relation of that clock to the time of the run, if it is known.
+    pub alignment: Option<Alignment>,
     /// The start time on that clock.
     pub start_time: SimTime,
     /// Faults that have already fired.
@@ -72,6 +71,7 @@ impl StartConditions {
     pub fn first_start() -> StartConditions {
         StartConditions {
             clock: None,
+            alignment: None,
             start_time: SimTime::ZERO,
             fired_faults: BTreeSet::new(),
             lost_disk: None,
@@ -115,24 +115,19 @@ impl Deployment<'_> {
     pub fn run(
         self,
         listener: &mut dyn Listener,
-        begin: impl FnOnce(&BoundSockets) -> Result<StartConditions, LoopError>,
+        begin: impl FnOnce(&mut BoundSockets) -> Result<StartConditions, LoopError>,
     ) -> Result<DeploymentOutcome, LoopError> {
         let nodes: Vec<NodeId> = self.local_nodes.iter().copied().collect();
         let identity = Identity {
             cluster: self.cluster.clone(),
             program: self.scenario.protocol_text.clone(),
         };
-        let missing_keys = || std::io::Error::other("encrypted links require keys");
-        let is_encrypted = self.scenario.links.is_encrypted();
-        let encryption = is_encrypted.then(|| self.static_keys.ok_or_else(missing_keys));
-        let bound = BoundSockets::new(TransportConfig {
+        if self.scenario.links.is_encrypted() && self.keys.is_none() {
+            return Err(std::io::Error::other("encrypted links require keys").into());
+        }
+        let mut bound = BoundSockets::new(TransportConfig {
             cluster: self.cluster,
-            // Authenticate datagrams only with keys from files, because keys derived from the seed are not secret.
-            keys: self
-                .key_fingerprints
-                .first()
-                .map(|(node, _)| (self.keys)(*node)),
-            encryption: encryption.transpose()?,
+            keys: self.keys,
             addresses: self.addresses,
             group: self.group,
             local_nodes: self.local_nodes.clone(),
@@ -141,10 +136,11 @@ impl Deployment<'_> {
         let mut store = Store::open(&self.state_path, &identity, &nodes, self.open_mode)?;
         let StartConditions {
             clock,
+            alignment,
             start_time,
             fired_faults,
             lost_disk,
-        } = begin(&bound)?;
+        } = begin(&mut bound)?;
         if let Some(node) = lost_disk {
             store.erase(node)?;
         }
@@ -166,7 +162,8 @@ impl Deployment<'_> {
             // The path is absolute, because the recording may be replayed from another directory.
             file: std::path::absolute(self.file)?.display().to_string(),
             instance: instance.clone(),
-            keys: self.key_fingerprints,
+            keys: Vec::new(),
+            alignment,
         };
         let path = |number: u32| {
             self.directory
@@ -175,7 +172,7 @@ impl Deployment<'_> {
         // Use the first unused number, so that the recordings of earlier incarnations are kept.
         let free_number = (0..u32::MAX).find(|number| incarnation == 0 || !path(*number).exists());
         let recording = RecordingWriter::create(&path(free_number.unwrap_or(u32::MAX)), header)?;
-        let mut engine = scenarios::run::real_time_engine(self.scenario, instance, self.keys, None);
+        let mut engine = scenarios::run::real_time_engine(self.scenario, instance, None);
         let event_loop = bound
             .into_event_loop(
                 engine.as_mut(),

@@ -2,7 +2,7 @@
 //!
 //! A [`RealRun`] runs either all nodes in one process or each node in its own process. With separate processes, a crash
 //! is a SIGKILL, and a recovery starts a new process that reopens the node's database. To run a cluster on several
-//! hosts, run a [`Deployment`] on each host and pass the recordings to [`merge_recordings`].
+//! hosts, run a [`Deployment`] on each host and pass the recordings to [`replay_recordings`].
 //!
 //! The caller of [`RealRun::in_processes`] supplies the command that starts a child process. That
 //! program must call [`run_child`].
@@ -12,16 +12,16 @@
 mod child;
 mod control;
 mod deployment;
-mod keys;
 mod processes;
 mod recordings;
 mod run;
 mod supervisor;
+mod timeline;
 
 pub use child::run_child;
 pub use deployment::{Deployment, DeploymentOutcome, StartConditions};
-pub use keys::{KeysError, NodeKeys, keys_for_recording, keys_from_files};
 pub use processes::NODES_MAX;
-pub use recordings::{RecordingFile, consistency_error, merge_recordings, read_recordings};
+pub use recordings::{RecordingFile, consistency_error, read_recordings, replay_recordings};
 pub use run::{RealOutcome, RealRun, bind_addresses, create_run_directory, multicast_group};
 pub use supervisor::{StopFlag, Supervisor};
+pub use timeline::{clock_uncertainty, first_interruption};

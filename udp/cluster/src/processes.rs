@@ -14,7 +14,7 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::thread;
 use std::time::Duration;
 
-use scenarios::run::{ProtocolPanic, keys_from_seed};
+use scenarios::run::ProtocolPanic;
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::property::Moment;
 use udp::clock::Clock;
@@ -23,7 +23,7 @@ use udp::keys::StaticKeys;
 use udp::stats::LoopStats;
 
 use crate::control::{ChildConfig, FromNode, ToNode, read_message, write_message};
-use crate::recordings::{merge_recordings, read_recordings};
+use crate::recordings::{read_recordings, replay_recordings};
 use crate::run::{RealOutcome, RealRun};
 
 /// Maximum number of node processes in a run.
@@ -111,9 +111,9 @@ impl RealRun<'_> {
         let counts = cluster.nodes.iter().filter_map(|node| node.counts.clone());
         let counts = counts.collect();
         let (recordings, _) = read_recordings(self.directory)?;
-        let keys = keys_from_seed(self.scenario.seed);
-        let outcome = merge_recordings(self.scenario, &recordings, &keys)
-            .map_err(|divergence| LoopError::Io(io::Error::other(divergence)))?;
+        let outcome = replay_recordings(self.scenario, &recordings)
+            .map_err(|divergence| LoopError::Io(io::Error::other(divergence)))?
+            .merge(self.scenario);
         let at = Moment {
             at: outcome.end_time,
             event: outcome.events,

@@ -7,12 +7,14 @@ use std::path::{Path, PathBuf};
 
 use scenarios::format::{Overrides, Scenario, Sources, read};
 use scenarios::registry::Registry;
-use scenarios::run::{EncodedObservation, Keys, PartRun, RecordedObservation, SharedHistory};
+use scenarios::run::{
+    DistributedRun, EncodedObservation, PartRun, RecordedObservation, SharedHistory,
+};
 use scenarios::storage::run_directory;
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::property::Moment;
 use sim_core::kernel::time::SimTime;
-use sim_core::sim::{Output, SimOutcome, StopReason};
+use sim_core::sim::{Output, StopReason};
 use sim_core::trace::MODEL_VERSION;
 use udp::recording::{self, Entry, ParsedRecording, ReplayResult};
 
@@ -135,14 +137,9 @@ impl RecordingFile {
 
     /// Replays the recording against the same protocol. If `history` is given, the observations for the checkers are
     /// collected in it.
-    pub fn replay(
-        &self,
-        scenario: &Scenario,
-        keys: Keys,
-        history: Option<SharedHistory>,
-    ) -> ReplayResult {
+    pub fn replay(&self, scenario: &Scenario, history: Option<SharedHistory>) -> ReplayResult {
         let instance = self.contents.header.instance.clone();
-        let mut engine = scenarios::run::real_time_engine(scenario, instance, keys, history);
+        let mut engine = scenarios::run::real_time_engine(scenario, instance, history);
         recording::replay(&self.contents, engine.as_mut())
     }
 
@@ -191,6 +188,16 @@ type RecordedEnd = (StopReason, Option<SimTime>);
 /// Returns an error message unless the recordings form exactly one complete run.
 #[must_use]
 pub fn consistency_error(scenario: &Scenario, recordings: &[RecordingFile]) -> Option<String> {
+    let mut runs = recordings
+        .iter()
+        .filter_map(|it| Some((it.contents.header.alignment?.run, it.path.display())));
+    if let Some((run, path)) = runs.next()
+        && let Some((_, other)) = runs.find(|(other, _)| *other != run)
+    {
+        return Some(format!(
+            "{path} and {other} belong to different runs: only one run can be checked at a time"
+        ));
+    }
     let mut incarnations: BTreeMap<(&BTreeSet<NodeId>, u64), &Path> = BTreeMap::new();
     let mut missing: BTreeSet<NodeId> = (0..scenario.nodes).map(NodeId).collect();
     for recording in recordings {
@@ -225,21 +232,20 @@ pub fn consistency_error(scenario: &Scenario, recordings: &[RecordingFile]) -> O
     ))
 }
 
-/// Replays all recordings of a run and merges the results. `keys` must be the keys that the nodes used.
+/// Replays all recordings of a run.
 ///
 /// # Errors
 /// Returns the first divergence, with the path of its recording.
-pub fn merge_recordings(
+pub fn replay_recordings(
     scenario: &Scenario,
     recordings: &[RecordingFile],
-    keys: &Keys,
-) -> Result<SimOutcome, String> {
+) -> Result<DistributedRun, String> {
     let mut parts = Vec::new();
     // If a process was restarted, its last incarnation determines how it ended.
     let mut ends: BTreeMap<&BTreeSet<NodeId>, (SimTime, Option<RecordedEnd>)> = BTreeMap::new();
     for recording in recordings {
         let history = SharedHistory::default();
-        let replayed = recording.replay(scenario, keys.clone(), Some(history.clone()));
+        let replayed = recording.replay(scenario, Some(history.clone()));
         if let Some(divergence) = replayed.divergence {
             return Err(format!("{}: {divergence}", recording.path.display()));
         }
@@ -276,13 +282,11 @@ pub fn merge_recordings(
         });
     }
     let ends: Vec<Option<RecordedEnd>> = ends.into_values().map(|(_, end)| end).collect();
-    let (stop_reason, quiet_since) = combine_ends(&ends);
-    let has_all_nodes =
-        scenario.nodes as usize == recordings[0].contents.header.instance.local_nodes.len();
-    Ok(match <[PartRun; 1]>::try_from(parts) {
-        Ok([only]) if has_all_nodes => only.outcome,
-        Ok([only]) => scenarios::run::merge_parts(scenario, vec![only], stop_reason, quiet_since),
-        Err(parts) => scenarios::run::merge_parts(scenario, parts, stop_reason, quiet_since),
+    let (stop_reason, idle_since) = combine_ends(&ends);
+    Ok(DistributedRun {
+        parts,
+        stop_reason,
+        idle_since,
     })
 }
 

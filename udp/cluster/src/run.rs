@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use scenarios::format::Scenario;
 use scenarios::overlay::TopologySpec;
-use scenarios::run::{ProtocolPanic, keys_from_seed};
+use scenarios::run::ProtocolPanic;
 use scenarios::storage::run_directory::error_with_path;
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::time::SimDuration;
@@ -76,9 +76,7 @@ impl RealRun<'_> {
             cluster: format!("{} {}", self.scenario.name, udp::entropy()?),
             addresses: self.addresses.clone(),
             group: self.group,
-            keys: keys_from_seed(self.scenario.seed),
-            key_fingerprints: Vec::new(),
-            static_keys: self.generate_static_keys()?,
+            keys: self.generate_static_keys()?,
             state_path: self.directory.join("state.redb"),
             open_mode: OpenMode::Fresh,
             directory: self.directory.to_owned(),

@@ -71,10 +71,10 @@ type SessionId = [u8; 8];
 type HandshakeMessage = [u8; HANDSHAKE_LEN];
 
 /// A datagram that is ready to be sent, with its sender and its receiver.
-pub(crate) type Outbound = (NodeId, NodeId, Vec<u8>);
+pub type Outbound = (NodeId, NodeId, Vec<u8>);
 
 /// The sessions between the local nodes of an event loop and their peers.
-pub(crate) struct Sessions {
+pub struct Sessions {
     cluster: String,
     keys: StaticKeys,
     /// The state of each pair of a local node and a peer.
@@ -130,7 +130,9 @@ enum Outcome {
 }
 
 impl Sessions {
-    pub(crate) fn new(cluster: String, keys: StaticKeys) -> Sessions {
+    /// Creates the state of a process that has no session yet.
+    #[must_use]
+    pub fn new(cluster: String, keys: StaticKeys) -> Sessions {
         Sessions {
             cluster,
             keys,
@@ -152,9 +154,11 @@ impl Sessions {
             .any(|handshake| !handshake.queue.is_empty())
     }
 
-    /// Encrypts a datagram for [`Sessions::poll`], or queues it until there is a session. Fails if a handshake cannot
-    /// start, because a key is missing or the operating system's random number generator is unavailable.
-    pub(crate) fn send(
+    /// Encrypts a datagram for [`Sessions::poll`], or queues it until there is a session.
+    ///
+    /// # Errors
+    /// Fails if a handshake cannot start, because a key is missing or the operating system's random number generator is unavailable.
+    pub fn send(
         &mut self,
         local: NodeId,
         peer: NodeId,
@@ -177,7 +181,7 @@ impl Sessions {
     }
 
     /// Retransmits or abandons the handshakes that are due, and returns all datagrams that are ready to be sent.
-    pub(crate) fn poll(&mut self, now: Instant) -> Vec<Outbound> {
+    pub fn poll(&mut self, now: Instant) -> Vec<Outbound> {
         self.handshakes.retain(|&(local, peer), handshake| {
             if now >= handshake.started_at + HANDSHAKE_TIMEOUT {
                 self.stats.no_session += handshake.queue.len() as u64;
@@ -197,8 +201,10 @@ impl Sessions {
     }
 
     /// Processes a datagram that `local` received. Returns its authenticated sender and its plaintext, if it has any.
+    ///
+    /// # Errors
     /// Fails like [`Sessions::send`], and never because of the datagram's contents.
-    pub(crate) fn receive(
+    pub fn receive(
         &mut self,
         local: NodeId,
         bytes: &[u8],

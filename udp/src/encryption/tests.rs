@@ -326,7 +326,7 @@ fn run_through_relay(is_encrypted: bool) -> (Vec<Vec<u8>>, LoopStats) {
             } else {
                 relay.local_addr().unwrap()
             },
-            key: Some(key),
+            key: is_encrypted.then_some(key),
         };
         Peers::new("test", None, &public.iter().map(peer).collect::<Vec<_>>()).unwrap()
     });
@@ -334,11 +334,7 @@ fn run_through_relay(is_encrypted: bool) -> (Vec<Vec<u8>>, LoopStats) {
         let secret =
             SecretKey::read(&crate::keys::path(&directory.path().join("keys"), me)).unwrap();
         let host = Host::new(me, &peers[me.index()]).drain_timeout(SimDuration::ZERO);
-        if is_encrypted {
-            host.encrypted(secret)
-        } else {
-            host.key(secret)
-        }
+        if is_encrypted { host.key(secret) } else { host }
     };
     let link = |_: &NodeContext| PerfectLink::<Text>::new(RetransmissionConfig::default());
     let recording = directory.path().join("recording");
@@ -383,8 +379,8 @@ fn a_capture_contains_plaintext_only_without_encryption() {
             .windows(SECRET.len())
             .any(|it| it == SECRET.as_bytes())
     };
-    let (authenticated, _) = run_through_relay(false);
-    assert!(authenticated.iter().any(has_plaintext));
+    let (plain, _) = run_through_relay(false);
+    assert!(plain.iter().any(has_plaintext));
 
     let (encrypted, stats) = run_through_relay(true);
     assert!(!encrypted.iter().any(has_plaintext));

@@ -5,11 +5,13 @@ use std::io;
 use std::net::SocketAddr;
 
 use sim_core::kernel::id::NodeId;
+use sim_core::kernel::time::SimTime;
 use sim_core::sim::AnyEngine;
-use spec::link::Keyring;
 
 use super::EventLoop;
+use super::transport::Transport;
 use crate::clock::Clock;
+use crate::clock_sync::{Alignment, PROBE_INTERVAL};
 use crate::keys::StaticKeys;
 use crate::sockets::{Sockets, Waker};
 use crate::wire::WireLimits;
@@ -19,12 +21,9 @@ use crate::wire::WireLimits;
 pub struct TransportConfig {
     /// The cluster name. Datagrams from other clusters are dropped.
     pub cluster: String,
-    /// The keys that authenticate all datagrams. If keys are set, there must be exactly one local node, and group sends
-    /// use unicast.
-    pub keys: Option<Keyring>,
-    /// The keys that [encrypt](crate::encryption) and authenticate all datagrams. If they are set, `keys` is ignored,
-    /// and group sends use unicast.
-    pub encryption: Option<StaticKeys>,
+    /// The keys of the [sessions](crate::encryption) that authenticate and encrypt all datagrams. If they are set, group
+    /// sends use unicast.
+    pub keys: Option<StaticKeys>,
     /// The address of each node, indexed by node id.
     pub addresses: Vec<SocketAddr>,
     /// The IP multicast address for group sends, or `None` to use unicast.
@@ -37,8 +36,7 @@ pub struct TransportConfig {
 
 /// The bound sockets of an event loop that has not started yet.
 pub struct BoundSockets {
-    config: TransportConfig,
-    sockets: Sockets,
+    transport: Transport,
 }
 
 impl BoundSockets {
@@ -47,8 +45,8 @@ impl BoundSockets {
     /// # Errors
     /// Fails if a socket cannot be bound. The error names the socket and the cause.
     pub fn new(mut config: TransportConfig) -> io::Result<BoundSockets> {
-        if config.keys.is_some() || config.encryption.is_some() {
-            // An authentication tag is valid for only one receiver, so multicast cannot be used.
+        if config.keys.is_some() {
+            // A session has only one receiver, so multicast cannot be used.
             config.group = None;
         }
         let local: Vec<(NodeId, SocketAddr)> = config
@@ -62,19 +60,42 @@ impl BoundSockets {
                 config.addresses[node.index()] = bound;
             }
         }
-        Ok(BoundSockets { config, sockets })
+        let transport = Transport::new(config, sockets);
+        Ok(BoundSockets { transport })
     }
 
     /// Returns the bound address of a local node.
     #[must_use]
     pub fn address(&self, node: NodeId) -> Option<SocketAddr> {
-        self.sockets.address(node)
+        self.transport.sockets().address(node)
     }
 
     /// Returns a handle that wakes the loop from another thread or a signal handler.
     #[must_use]
     pub fn waker(&self) -> Waker {
-        self.sockets.waker()
+        self.transport.sockets().waker()
+    }
+
+    /// Waits until the only local node has [learned the time of the run](crate::clock_sync) from its peers, and returns
+    /// its clock. Calls `on_wait` repeatedly with the peers that have not been reached.
+    ///
+    /// # Errors
+    /// Returns socket errors and the first error of `on_wait`.
+    pub fn synchronize_clock(
+        &mut self,
+        mut on_wait: impl FnMut(&[NodeId]) -> io::Result<()>,
+    ) -> io::Result<(Clock, Alignment)> {
+        let transport = &mut self.transport;
+        loop {
+            transport.read_datagrams(SimTime::ZERO)?;
+            let sync = transport.clock_sync()?;
+            if let Some(result) = sync.poll() {
+                return Ok(result);
+            }
+            on_wait(&sync.missing_peers())?;
+            transport.send()?;
+            transport.wait(PROBE_INTERVAL)?;
+        }
     }
 
     /// Creates an event loop that runs `engine` on these sockets with `clock`.
@@ -83,6 +104,6 @@ impl BoundSockets {
         engine: &'a mut AnyEngine<'static>,
         clock: Clock,
     ) -> EventLoop<'a> {
-        EventLoop::new(self.config, self.sockets, engine, clock)
+        EventLoop::new(self.transport, engine, clock)
     }
 }

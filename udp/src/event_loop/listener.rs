@@ -68,8 +68,8 @@ pub trait Listener {
         false
     }
 
-    /// Receives an encoded indication from a node's port.
-    fn on_indication(&mut self, _: NodeId, _: &[u8]) {}
+    /// Receives an encoded indication from a node's port, with its time.
+    fn on_indication(&mut self, _: SimTime, _: NodeId, _: &[u8]) {}
 
     /// Reports that a node crashed, with the index of the fault that caused it. All of the node's earlier outputs have
     /// been released. If the node will restart, the last argument holds the restart time and whether the node loses its

@@ -62,6 +62,11 @@ impl Termination {
         self.reason.is_some() || self.panic.is_some()
     }
 
+    /// Returns whether a graceful shutdown has been requested.
+    pub(super) const fn is_draining(&self) -> bool {
+        self.drain_until.is_some()
+    }
+
     /// Returns the time limit of the run.
     pub(super) const fn deadline(&self) -> SimTime {
         self.deadline

@@ -76,7 +76,7 @@ struct SuspendingListener<F> {
 }
 
 impl<F: FnOnce()> Listener for SuspendingListener<F> {
-    fn on_indication(&mut self, node: NodeId, bytes: &[u8]) {
+    fn on_indication(&mut self, _: SimTime, node: NodeId, bytes: &[u8]) {
         let indication = sim_core::kernel::wire::decode(bytes).unwrap();
         let is_relevant = match indication {
             Either::Left(suspect) => suspect == PEER && !self.indications.is_empty(),
@@ -137,7 +137,6 @@ fn assert_peer_is_not_suspected(local_nodes: u32, on_suspend: impl FnOnce(Socket
     };
     let config = TransportConfig {
         keys: None,
-        encryption: None,
         cluster: CLUSTER.to_owned(),
         addresses: addresses.to_vec(),
         group: None,
@@ -244,7 +243,6 @@ fn compaction_does_not_duplicate_writes() {
     };
     let config = TransportConfig {
         keys: None,
-        encryption: None,
         cluster: "counter".to_owned(),
         addresses: vec!["127.0.0.1:0".parse().unwrap()],
         group: None,

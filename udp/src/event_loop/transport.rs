@@ -11,11 +11,15 @@ use sim_core::kernel::time::SimTime;
 use sim_core::sim::{InputError, Packet};
 
 use super::TransportConfig;
+use crate::clock_sync::{ClockSync, Probe};
 use crate::encryption::Sessions;
 use crate::outbox::Outbox;
 use crate::sockets::{ReceivedDatagram, Sockets};
 use crate::stats::{LoopStats, MessageStats, ReceiveOutcome};
 use crate::wire::{Cluster, Decoder, Message, Recipients};
+
+/// Maximum number of messages that are kept for a node that has not started yet.
+const EARLY_MESSAGES_MAX: usize = 1_024;
 
 /// The sockets of an event loop, with their decoder and send queue.
 pub(super) struct Transport {
@@ -24,21 +28,23 @@ pub(super) struct Transport {
     outbox: Outbox,
     /// The encrypted sessions, if datagrams are encrypted.
     sessions: Option<Sessions>,
+    /// The clock synchronization of a node that was started by hand.
+    clock_sync: Option<ClockSync>,
+    clock_datagrams: u64,
+    cluster: Cluster,
+    /// Number of nodes in the cluster.
+    nodes: usize,
     local_nodes: BTreeSet<NodeId>,
     messages: MessageStats,
-    /// Buffer for decoded packets. It is empty between calls and is kept only to reuse the allocation.
+    /// The decoded packets that the engine has not received yet.
     inbound: Vec<Packet>,
 }
 
 impl Transport {
     pub(super) fn new(config: TransportConfig, sockets: Sockets) -> Transport {
-        let mut cluster = Cluster::new(&config.cluster);
-        let sessions = config
-            .encryption
-            .map(|keys| Sessions::new(config.cluster, keys));
-        if let Some(keys) = config.keys.filter(|_| sessions.is_none()) {
-            cluster = cluster.with_keys(keys);
-        }
+        let cluster = Cluster::new(&config.cluster);
+        let sessions = config.keys.map(|keys| Sessions::new(config.cluster, keys));
+        let nodes = config.addresses.len();
         let senders = config.local_nodes.iter().copied().collect();
         let has_group = config.group.is_some();
         Transport {
@@ -53,10 +59,35 @@ impl Transport {
                 sessions.is_some(),
             ),
             sessions,
+            clock_sync: None,
+            clock_datagrams: 0,
+            cluster,
+            nodes,
             local_nodes: config.local_nodes,
             messages: MessageStats::default(),
             inbound: Vec::new(),
         }
+    }
+
+    pub(super) const fn sockets(&self) -> &Sockets {
+        &self.sockets
+    }
+
+    /// Returns whether the whole cluster is local.
+    pub(super) fn has_all_nodes(&self) -> bool {
+        self.local_nodes.len() == self.nodes
+    }
+
+    /// Returns the clock synchronization of the first local node, and starts it if necessary.
+    pub(super) fn clock_sync(&mut self) -> io::Result<&mut ClockSync> {
+        let sync = match self.clock_sync.take() {
+            Some(sync) => sync,
+            None => {
+                let me = *self.local_nodes.first().expect("a node should be local");
+                ClockSync::new(me, self.nodes, crate::entropy()?)
+            }
+        };
+        Ok(self.clock_sync.insert(sync))
     }
 
     /// Blocks until a socket is readable, a queued datagram can be sent, or the timeout expires.
@@ -72,7 +103,26 @@ impl Transport {
         now: SimTime,
         mut accept: impl FnMut(Packet) -> io::Result<ReceiveOutcome>,
     ) -> io::Result<usize> {
+        let datagram_count = self.read_datagrams(now)?;
+        for packet in self.inbound.drain(..) {
+            self.messages.count(accept(packet)?);
+        }
+        Ok(datagram_count)
+    }
+
+    /// Reads a bounded batch of datagrams and keeps their messages for [`Transport::receive`]. Returns the number of
+    /// datagrams read.
+    pub(super) fn read_datagrams(&mut self, now: SimTime) -> io::Result<usize> {
+        for _ in self
+            .inbound
+            .drain(EARLY_MESSAGES_MAX.min(self.inbound.len())..)
+        {
+            self.messages.count(ReceiveOutcome::InboxFull);
+        }
         let Transport {
+            clock_sync,
+            clock_datagrams,
+            cluster,
             sockets,
             decoder,
             sessions,
@@ -81,7 +131,15 @@ impl Transport {
             inbound,
             ..
         } = self;
-        let mut decode = |endpoints, datagram: &[u8]| {
+        let mut decode = |endpoints: Option<(NodeId, NodeId)>, datagram: &[u8]| {
+            if let Some(probe) = Probe::decode(cluster, datagram) {
+                *clock_datagrams += 1;
+                let is_authentic = endpoints.is_none_or(|(peer, _)| peer == probe.from);
+                if let Some(sync) = clock_sync.as_mut().filter(|_| is_authentic) {
+                    sync.receive(probe);
+                }
+                return;
+            }
             // The decoder counts invalid datagrams itself.
             let _ = decoder.decode_between(endpoints, datagram, now, |message| {
                 if !demultiplex(message, local_nodes, inbound) {
@@ -108,9 +166,6 @@ impl Transport {
         })?;
         result?;
         decoder.expire(now);
-        for packet in inbound.drain(..) {
-            messages.count(accept(packet)?);
-        }
         Ok(datagram_count)
     }
 
@@ -121,6 +176,14 @@ impl Transport {
 
     /// Sends the queued packets until the send buffers are full.
     pub(super) fn send(&mut self) -> io::Result<()> {
+        for probe in self
+            .clock_sync
+            .iter_mut()
+            .flat_map(ClockSync::take_outbound)
+        {
+            self.outbox
+                .enqueue_datagram(probe.from, probe.to, probe.encode(&self.cluster));
+        }
         self.outbox.send(
             &mut self.sockets,
             self.sessions.as_mut(),
@@ -161,6 +224,7 @@ impl Transport {
             stats.encryption = *sessions.stats();
         }
         stats.datagrams = *self.decoder.stats();
+        stats.clock_datagrams = self.clock_datagrams;
         stats.messages = self.messages;
         stats.kernel_drops = self.sockets.kernel_drops();
         stats.reassembly_bytes = self.decoder.table_bytes();

@@ -70,7 +70,7 @@ impl Listener for ChannelListener {
         true
     }
 
-    fn on_indication(&mut self, _: NodeId, bytes: &[u8]) {
+    fn on_indication(&mut self, _: SimTime, _: NodeId, bytes: &[u8]) {
         self.overflowed |= matches!(
             self.indication_tx.try_send(bytes.to_vec()),
             Err(TrySendError::Full(_))

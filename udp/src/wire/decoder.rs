@@ -7,7 +7,7 @@ use super::frame::Frame;
 use super::reassembly::{Fragment, ReassemblyTable};
 use super::{
     Cluster, DATAGRAM_MAX, DATAGRAM_MIN, DecoderStats, FRAMES_MAX, HEADER, Message, Recipients,
-    TAG_LEN, WireLimits,
+    WireLimits,
 };
 
 /// Typical size in bytes of a frame with a short message. Used to estimate the number of frames in a datagram.
@@ -38,9 +38,6 @@ pub enum RejectReason {
     /// Unsupported format version.
     #[error("unsupported wire format version")]
     BadVersion,
-    /// The header names a signer, but this node has no keys.
-    #[error("authenticated, but this node has no keys")]
-    UnexpectedSigner,
     /// Corrupted, forged, or from another cluster.
     #[error("corrupted, forged, or from another cluster")]
     BadTag,
@@ -186,19 +183,11 @@ impl Decoder {
         if datagram[0] != HEADER[0] {
             return Err(RejectReason::BadMagic);
         }
-        if datagram[1] != HEADER[1] {
+        if !datagram.starts_with(&HEADER) {
             return Err(RejectReason::BadVersion);
         }
-        let signer = [datagram[2], datagram[3]];
-        if signer != HEADER[2..] && !self.cluster.is_authenticated() {
-            return Err(RejectReason::UnexpectedSigner);
-        }
-        match datagram.split_last_chunk::<TAG_LEN>() {
-            Some((bytes, tag)) if self.cluster.verify(bytes, signer, tag) => {
-                Ok(&bytes[HEADER.len()..])
-            }
-            _ => Err(RejectReason::BadTag),
-        }
+        let bytes = self.cluster.verify(datagram).ok_or(RejectReason::BadTag)?;
+        Ok(&bytes[HEADER.len()..])
     }
 }
 

@@ -1,11 +1,8 @@
 //! Encoding of messages into datagrams.
 
-use sim_core::kernel::id::NodeId;
-
 use super::frame::{Frame, FrameHeader};
 use super::{
-    Cluster, DATAGRAM_MAX, FRAGMENT_MIN, FRAMES_MAX, HEADER, Message, Recipients, TAG_LEN,
-    WireLimits,
+    Cluster, DATAGRAM_MAX, FRAGMENT_MIN, FRAMES_MAX, HEADER, Message, TAG_LEN, WireLimits,
 };
 
 /// A datagram encoder for one destination. It batches small messages into one datagram and fragments large ones.
@@ -23,8 +20,6 @@ pub struct Encoder {
     frames_end: usize,
     frames: usize,
     receivers: Vec<u8>,
-    /// The node whose key tags the current datagram, if datagrams are authenticated.
-    destination: NodeId,
 }
 
 /// The reason why a message is too large to send.
@@ -34,7 +29,7 @@ pub enum TooLarge {
     #[error("the message is too long to be sent")]
     Body,
     /// The encoded receiver list is too long. The limit is about 500 receivers, or up to 4,096 if their ids are
-    /// consecutive. An authenticated datagram allows only one receiver.
+    /// consecutive.
     #[error("the list of receivers is too long for a datagram")]
     Receivers,
 }
@@ -49,7 +44,6 @@ impl Encoder {
         limits.assert_valid();
         let mut buffer = [0; DATAGRAM_MAX];
         buffer[..HEADER.len()].copy_from_slice(&HEADER);
-        buffer[2..HEADER.len()].copy_from_slice(&cluster.signer());
         Encoder {
             cluster: cluster.clone(),
             message_bytes_max: limits.message_bytes_max as usize,
@@ -58,7 +52,6 @@ impl Encoder {
             frames_end: DATAGRAM_MAX - TAG_LEN,
             frames: 0,
             receivers: Vec::new(),
-            destination: NodeId::ALL,
         }
     }
 
@@ -79,15 +72,6 @@ impl Encoder {
         if message.body.len() > self.message_bytes_max {
             return Err(TooLarge::Body);
         }
-        if self.cluster.is_authenticated() {
-            let Recipients::One(to) = message.to else {
-                return Err(TooLarge::Receivers);
-            };
-            if to != self.destination {
-                self.flush(&mut sink);
-                self.destination = to;
-            }
-        }
         // Move the list out of `self` while the frame header borrows it.
         let mut receivers = core::mem::take(&mut self.receivers);
         let result = match FrameHeader::from_message(message, &mut receivers) {
@@ -106,11 +90,12 @@ impl Encoder {
         if self.frames == 0 {
             return;
         }
-        if let Some(tag) = self.cluster.tag(&self.buffer[..self.end], self.destination) {
-            let end = self.end + TAG_LEN;
-            self.buffer[self.end..end].copy_from_slice(&tag);
-            sink(&self.buffer[..end]);
-        }
+        let (tag, end) = (
+            self.cluster.tag(&self.buffer[..self.end]),
+            self.end + TAG_LEN,
+        );
+        self.buffer[self.end..end].copy_from_slice(&tag);
+        sink(&self.buffer[..end]);
         self.end = HEADER.len();
         self.frames = 0;
     }

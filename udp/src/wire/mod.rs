@@ -1,6 +1,6 @@
 //! The datagram format: batching, fragmentation and integrity tags for protocol messages.
 //!
-//! Version 1 of the format has a 4-byte header (magic `0x6D`, version, and the [signer](Cluster::signer)), one or more
+//! Version 1 of the format has a 4-byte header (the magic byte `0x6D` and a 3-byte version), one or more
 //! postcard-encoded frames, and a 16-byte tag over all preceding bytes. A frame holds a whole message or one fragment.
 //! A datagram never exceeds [`DATAGRAM_MAX`], so IP does not fragment it on any path that supports IPv6.
 //!
@@ -39,7 +39,7 @@ pub const FRAMES_MAX: usize = 64;
 /// Minimum size in bytes of every fragment except the last. This bounds the number of fragments per message.
 pub const FRAGMENT_MIN: usize = 512;
 
-/// The header of an unauthenticated datagram: magic, version, and a signer field of zero.
+/// The header of a datagram: the magic byte and the little-endian version.
 ///
 /// The magic byte is outside the first-byte ranges that demultiplex STUN, DTLS, TURN and RTP on a shared socket (RFC
 /// 9443).

@@ -19,8 +19,6 @@ pub struct DecoderStats {
     pub bad_magic: u64,
     /// Rejected: unsupported format version.
     pub bad_version: u64,
-    /// Rejected: the header names a signer, but this node has no keys.
-    pub unexpected_signer: u64,
     /// Rejected: corrupted, forged, or from another cluster.
     pub bad_tag: u64,
     /// Rejected: valid tag, but the frames cannot be decoded.
@@ -80,7 +78,6 @@ impl DecoderStats {
             self.too_long,
             self.bad_magic,
             self.bad_version,
-            self.unexpected_signer,
             self.bad_tag,
             self.malformed,
             self.too_many_frames,
@@ -125,7 +122,6 @@ impl DecoderStats {
             RejectReason::TooLong => &mut self.too_long,
             RejectReason::BadMagic => &mut self.bad_magic,
             RejectReason::BadVersion => &mut self.bad_version,
-            RejectReason::UnexpectedSigner => &mut self.unexpected_signer,
             RejectReason::BadTag => &mut self.bad_tag,
             RejectReason::Malformed => &mut self.malformed,
             RejectReason::TooManyFrames => &mut self.too_many_frames,

@@ -10,7 +10,6 @@ use rand::{Rng, RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::time::{SimDuration, SimTime};
-use spec::link::Keyring;
 
 use super::frame::{Frame, FrameHeader};
 use super::*;
@@ -71,7 +70,7 @@ fn tagged_datagram(frames: &[Frame<'_>]) -> Vec<u8> {
 }
 
 fn append_tag(mut bytes: Vec<u8>) -> Vec<u8> {
-    let tag = cluster().tag(&bytes, NodeId(0)).unwrap();
+    let tag = cluster().tag(&bytes);
     bytes.extend_from_slice(&tag);
     bytes
 }
@@ -405,8 +404,8 @@ fn first_failed_check_determines_reject_reason() {
         (long, RejectReason::TooLong),
         (corrupt_byte(0), RejectReason::BadMagic),
         (corrupt_byte(1), RejectReason::BadVersion),
-        (corrupt_byte(2), RejectReason::UnexpectedSigner),
-        (corrupt_byte(3), RejectReason::UnexpectedSigner),
+        (corrupt_byte(2), RejectReason::BadVersion),
+        (corrupt_byte(3), RejectReason::BadVersion),
         (corrupt_byte(4), RejectReason::BadTag),
         (foreign, RejectReason::BadTag),
         (append_tag(truncated_frame), RejectReason::Malformed),
@@ -422,8 +421,7 @@ fn first_failed_check_determines_reject_reason() {
         too_short: 2,
         too_long: 1,
         bad_magic: 1,
-        bad_version: 1,
-        unexpected_signer: 2,
+        bad_version: 3,
         bad_tag: 2,
         malformed: 1,
         too_many_frames: 1,
@@ -859,43 +857,4 @@ fn fragment_flood_uses_bounded_memory() {
             .unwrap();
     }
     assert!(checked.counts().evicted > 1_900);
-}
-
-#[test]
-fn authenticated_node_accepts_only_members() {
-    let member = |seed, node| cluster().with_keys(Keyring::from_seed(seed, NodeId(node)));
-    let decode = |sender: Cluster, receiver: Cluster| {
-        let mut encoder = Encoder::new(&sender, &WireLimits::DEFAULT);
-        let mut decoder = Decoder::new(&receiver, &WireLimits::DEFAULT);
-        let mut result = None;
-        encoder.push(&message(1, 8), |_| ()).unwrap();
-        encoder.flush(|datagram| result = Some(decoder.decode(datagram, millis(0), |_| ())));
-        result.unwrap()
-    };
-    // The message is from node 1 to node 2.
-    assert_eq!(decode(member(7, 1), member(7, 2)), Ok(()));
-    assert_eq!(
-        decode(cluster(), member(7, 2)),
-        Err(RejectReason::BadTag),
-        "a sender without keys should be rejected"
-    );
-    assert_eq!(
-        decode(member(8, 1), member(7, 2)),
-        Err(RejectReason::BadTag),
-        "a sender with other keys should be rejected"
-    );
-    assert_eq!(
-        decode(member(7, 1), member(7, 3)),
-        Err(RejectReason::BadTag),
-        "a redirected datagram should be rejected"
-    );
-    assert_eq!(
-        decode(member(7, 1), member(7, 1)),
-        Err(RejectReason::BadTag),
-        "a reflected datagram should be rejected"
-    );
-    assert_eq!(
-        decode(member(7, 1), cluster()),
-        Err(RejectReason::UnexpectedSigner)
-    );
 }

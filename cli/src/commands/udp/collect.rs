@@ -4,16 +4,17 @@ use std::path::PathBuf;
 
 use clap::Args;
 use cluster::{
-    RecordingFile, consistency_error, create_run_directory, merge_recordings, read_recordings,
+    RecordingFile, clock_uncertainty, consistency_error, create_run_directory, first_interruption,
+    read_recordings, replay_recordings,
 };
 use scenarios::format::Sources;
 use scenarios::registry::Registry;
-use scenarios::run::{Keys, ProtocolPanic, evaluate_outcome};
+use scenarios::run::{ProtocolPanic, evaluate_outcome};
 use scenarios::storage::json;
 use sim_core::kernel::property::Moment;
+use sim_core::kernel::time::{SimDuration, SimTime};
 use sim_core::sim::StopReason;
 
-use super::key_args::KeyArgs;
 use super::report::{FinishedRun, simulate};
 use crate::error::Error;
 use crate::exit::Exit;
@@ -26,9 +27,6 @@ pub struct CollectArgs {
     /// Recording files or directories
     #[arg(required = true, value_name = "RECORDING|DIR")]
     pub recordings: Vec<PathBuf>,
-    /// Keys and peer list of the run, if it used keys
-    #[command(flatten)]
-    pub key_args: KeyArgs,
     /// Print one JSON document
     #[arg(long)]
     pub json: bool,
@@ -64,13 +62,9 @@ pub fn collect(out: Console, registry: &Registry, args: &CollectArgs) -> Result<
     if let Some(message) = consistency_error(&scenario, &recordings) {
         return Err(Error::usage(message));
     }
-    let headers = recordings
-        .iter()
-        .map(|recording| &recording.contents.header);
-    let keys = headers.map(|header| args.key_args.keys_for(&scenario, header));
-    let keys = keys.collect::<Result<Vec<Keys>, Error>>()?;
-    let outcome = merge_recordings(&scenario, &recordings, &keys[0])
+    let parts = replay_recordings(&scenario, &recordings)
         .map_err(|divergence| Error::new(Exit::Nondeterminism, divergence))?;
+    let outcome = parts.merge(&scenario);
     let simulated = simulate(&scenario);
     let end = Moment {
         at: outcome.end_time,
@@ -78,15 +72,21 @@ pub fn collect(out: Console, registry: &Registry, args: &CollectArgs) -> Result<
     };
     let panicked = (outcome.stop_reason == StopReason::Panicked)
         .then(|| ProtocolPanic::new(end, "from a recording".to_owned()));
-    let run = evaluate_outcome(&scenario, outcome, panicked, simulated.metrics.steps);
+    let mut run = evaluate_outcome(&scenario, outcome, panicked, simulated.metrics.steps);
+    let contents: Vec<_> = recordings.iter().map(|it| &it.contents).collect();
+    let uncertainty = clock_uncertainty(&contents);
+    parts.apply_clock_uncertainty(&scenario, uncertainty, &mut run);
+    if let Some(at) = first_interruption(&contents) {
+        // Use the earliest time that another clock may have shown.
+        let earliest = uncertainty.map_or(0, |it| at.as_nanos().saturating_sub(it.as_nanos()));
+        parts.apply_interruption(&scenario, SimTime::from_nanos(earliest), &mut run);
+    }
+    let clocks = match uncertainty {
+        Some(it) => format!("their clocks agree within {}", it.rounded()),
+        None => "their clocks are not synchronized".to_owned(),
+    };
     let path = |path: &PathBuf| shell_quote(&path.to_string_lossy());
-    let mut arguments: Vec<String> = args.recordings.iter().map(path).collect();
-    if let Some(peers) = &args.key_args.peers {
-        arguments.extend(["--peers".to_owned(), path(peers)]);
-    }
-    for key in &args.key_args.key {
-        arguments.extend(["--key".to_owned(), path(key)]);
-    }
+    let arguments: Vec<String> = args.recordings.iter().map(path).collect();
     let (id, dir) = create_run_directory(&args.runs_dir, &scenario.name).map_err(Error::io)?;
     let finished_run = FinishedRun {
         sources: &sources,
@@ -94,13 +94,14 @@ pub fn collect(out: Console, registry: &Registry, args: &CollectArgs) -> Result<
         run: &run,
         simulated: &simulated,
         loop_stats: &[],
-        deployment: &format!("{} recordings merged", recordings.len()),
+        deployment: &format!("{} recordings merged; {clocks}", recordings.len()),
         separate_processes: true,
         reproduce_command: &format!("{} udp collect {}", program_name(), arguments.join(" ")),
         id: &id,
         runs_dir: &args.runs_dir,
     };
-    let document = finished_run.to_json();
+    let mut document = finished_run.to_json();
+    document["clock_uncertainty_ns"] = uncertainty.map(SimDuration::as_nanos).into();
     finished_run.save(out, &document, 0).map_err(Error::io)?;
     if args.json {
         let text = json::document(vec![document]);

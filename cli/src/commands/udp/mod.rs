@@ -2,8 +2,8 @@
 
 mod child;
 mod collect;
-mod key_args;
 mod keygen;
+mod keys;
 mod node;
 mod replay;
 mod report;

@@ -2,26 +2,28 @@
 
 use std::collections::BTreeSet;
 use std::fs;
+use std::io;
 use std::path::PathBuf;
+use std::sync::atomic::Ordering;
 
 use clap::Args;
-use cluster::{Deployment, StartConditions, Supervisor, keys_from_files};
-use scenarios::format::LinkGuarantee;
+use cluster::{Deployment, StartConditions, StopFlag, Supervisor};
+use scenarios::format::{LinkGuarantee, Scenario};
 use scenarios::registry::Registry;
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::time::{SimDuration, SimTime};
 use sim_core::sim::{Counters, StopReason};
-use udp::event_loop::{Listener, LoopCommand, LoopError, LoopStatus};
+use udp::event_loop::{BoundSockets, Listener, LoopCommand, LoopError, LoopStatus};
 use udp::peers::Peers;
 use udp::stats::LoopStats;
 use udp::store::OpenMode;
 
-use super::key_args::key_error;
+use super::keys::load_keys;
 use crate::args::{OverrideArgs, parse_duration, parse_integer};
 use crate::error::Error;
 use crate::exit::Exit;
 use crate::interrupt;
-use crate::output::console::Console;
+use crate::output::console::{Console, sanitize};
 use crate::plan;
 
 /// Arguments of `stormglass udp node`.
@@ -57,9 +59,9 @@ pub struct NodeArgs {
     /// Time to keep running after SIGTERM or Ctrl-C
     #[arg(long, value_name = "TIME", default_value = "1s", value_parser = parse_duration)]
     pub drain: SimDuration,
-    /// Time elapsed since the scenario began; set this when you restart a node
-    #[arg(long = "start-time", value_name = "TIME", default_value = "0s", value_parser = parse_duration)]
-    pub since: SimDuration,
+    /// Do not wait for the peers, and assume that the scenario began this long ago
+    #[arg(long, value_name = "TIME", value_parser = parse_duration)]
+    pub start_time: Option<SimDuration>,
     /// Output directory for the recording
     #[arg(short = 'o', long = "output", value_name = "DIR")]
     #[arg(default_value = "runs/node")]
@@ -86,28 +88,23 @@ pub fn node(out: Console, registry: &Registry, args: &NodeArgs) -> Result<Exit, 
             nodes - 1
         )));
     }
-    let keys = keys_from_files(scenario, args.key.as_slice(), Some(&peers)).map_err(key_error)?;
-    if scenario.links.is_encrypted() && keys.static_keys.is_none() {
-        return Err(Error::usage(
-            "this scenario uses encrypted links, but the peers have no keys; generate them with `stormglass udp keygen`",
-        ));
+    let id = NodeId(args.id);
+    let keys = load_keys(id, args.key.as_deref(), &peers).map_err(Error::usage)?;
+    let secure_links = match scenario.links.is_encrypted() {
+        true => Some("encrypted"),
+        false => {
+            (scenario.links.guarantee() == LinkGuarantee::Authenticated).then_some("authenticated")
+        }
+    };
+    if let (Some(links), None) = (secure_links, &keys) {
+        return Err(Error::usage(format!(
+            "this scenario uses {links} links, but the peers have no keys; generate them with `stormglass udp keygen`"
+        )));
     }
-    let is_authenticated = scenario.links.guarantee() == LinkGuarantee::Authenticated;
-    if is_authenticated && keys.fingerprints.is_empty() {
-        return Err(Error::usage(
-            "this scenario uses authenticated links, but the peers have no keys; generate them with `stormglass udp keygen`",
-        ));
-    }
-    if peers.multicast().is_some() && !keys.fingerprints.is_empty() {
+    if peers.multicast().is_some() && keys.is_some() {
         out.note(
             "note: authenticated datagrams have one receiver, so the multicast address is not used",
         );
-    }
-    let id = NodeId(args.id);
-    if let Some((key_owner, _)) = keys.fingerprints.iter().find(|(owner, _)| *owner != id) {
-        return Err(Error::usage(format!(
-            "--key belongs to {key_owner}, but this node is {id}"
-        )));
     }
     fs::create_dir_all(&args.output_dir).map_err(|error| Error::file(&args.output_dir, error))?;
     let state = args.state.clone();
@@ -119,9 +116,7 @@ pub fn node(out: Console, registry: &Registry, args: &NodeArgs) -> Result<Exit, 
         cluster: peers.cluster().to_owned(),
         addresses: peers.addresses(),
         group: peers.multicast(),
-        keys: keys.keys,
-        key_fingerprints: keys.fingerprints,
-        static_keys: keys.static_keys,
+        keys,
         state_path: state.unwrap_or_else(|| args.output_dir.join(format!("{id}.redb"))),
         open_mode: match (args.fresh, args.lost) {
             (true, _) => OpenMode::Fresh,
@@ -150,21 +145,25 @@ fn run_standalone(
         deployment.cluster,
         args.output_dir.display()
     ));
-    let start_time = SimTime::ZERO.after(args.since);
-    let start = if args.fresh {
-        StartConditions {
-            start_time,
-            ..StartConditions::first_start()
-        }
-    } else {
-        StartConditions::restart(scenario, start_time)
-    };
     let mut listener = StandaloneListener {
         supervisor: Supervisor::new(&deployment, stop, args.drain)?,
         out,
-        now: start_time,
+        scenario,
     };
-    let outcome = deployment.run(&mut listener, |_| Ok(start))?;
+    let state_path = deployment.state_path.clone();
+    let result = deployment.run(&mut listener, |sockets| {
+        start(out, scenario, args, sockets, stop)
+    });
+    let outcome = match (result, interrupt::requested_exit()) {
+        (Err(LoopError::Io(error)), Some(exit)) if error.kind() == io::ErrorKind::Interrupted => {
+            // The node never ran, so the same command must be able to create the database again.
+            if args.fresh || args.lost {
+                fs::remove_file(state_path)?;
+            }
+            return Ok(exit);
+        }
+        (result, _) => result?,
+    };
     let (counters, counts) = (&outcome.outcome.counters, &outcome.loop_outcome.stats);
     out.print(format_args!(
         "{id}: {} messages sent, {} received, {} indications; {} datagrams sent, {} received\n",
@@ -188,23 +187,82 @@ fn run_standalone(
     )
 }
 
-/// The event loop listener of a node that was started by hand.
-struct StandaloneListener {
-    supervisor: Supervisor,
+/// Waits for the peers, unless the start time is given, and returns the start conditions.
+fn start(
     out: Console,
-    now: SimTime,
+    scenario: &Scenario,
+    args: &NodeArgs,
+    sockets: &mut BoundSockets,
+    stop: &StopFlag,
+) -> Result<StartConditions, LoopError> {
+    let conditions = |start_time| match args.fresh {
+        true => StartConditions {
+            start_time,
+            ..StartConditions::first_start()
+        },
+        false => StartConditions::restart(scenario, start_time),
+    };
+    if let Some(elapsed) = args.start_time {
+        return Ok(conditions(SimTime::ZERO.after(elapsed)));
+    }
+    let mut reported = Vec::new();
+    let (clock, alignment) = sockets.synchronize_clock(|missing| {
+        if !missing.is_empty() && missing != reported {
+            reported = missing.to_vec();
+            let names: Vec<String> = missing.iter().map(ToString::to_string).collect();
+            out.note(format_args!(
+                "waiting for {}; to start without waiting, pass --start-time",
+                names.join(", ")
+            ));
+        }
+        match stop.load(Ordering::Relaxed) {
+            true => Err(io::ErrorKind::Interrupted.into()),
+            false => Ok(()),
+        }
+    })?;
+    let now = clock.now();
+    out.note(match now == SimTime::ZERO {
+        true => "all nodes are up; the scenario begins".to_owned(),
+        false => format!(
+            "joining a run that began {} ago",
+            now.since(SimTime::ZERO).rounded()
+        ),
+    });
+    Ok(StartConditions {
+        clock: Some(clock),
+        alignment: Some(alignment),
+        // A new node that starts late must not skip its part of the workload.
+        ..conditions(if args.fresh { SimTime::ZERO } else { now })
+    })
 }
 
-impl Listener for StandaloneListener {
+/// The event loop listener of a node that was started by hand.
+struct StandaloneListener<'a> {
+    supervisor: Supervisor,
+    out: Console,
+    scenario: &'a Scenario,
+}
+
+impl Listener for StandaloneListener<'_> {
     fn command(&mut self, status: &LoopStatus) -> LoopCommand {
-        self.now = status.now;
         self.supervisor.command(status)
     }
 
-    fn on_crash(&mut self, node: NodeId, fault: u32, restart: Option<(SimTime, bool)>) {
+    fn on_indication(&mut self, now: SimTime, node: NodeId, bytes: &[u8]) {
+        if !self.out.is_quiet()
+            && let Some(text) = self.scenario.protocol.describe_indication(bytes)
+        {
+            let time = format!("{now}ms");
+            self.out.print(format_args!(
+                "{time:>12}  {node}  deliver  {}\n",
+                sanitize(&text)
+            ));
+        }
+    }
+
+    fn on_crash(&mut self, node: NodeId, fault: u32, _: Option<(SimTime, bool)>) {
         self.out.note(format_args!(
-            "{node} crashes now (faults[{fault}]); restart it without --fresh and with --start-time {}ms",
-            restart.map_or(self.now, |(at, _)| at)
+            "{node} crashes now (faults[{fault}]); restart it without --fresh"
         ));
         udp::platform::crash();
     }

@@ -9,7 +9,6 @@ use scenarios::format::Sources;
 use scenarios::registry::Registry;
 use scenarios::storage::bundle::{has_recordings, is_bundle, unpack};
 
-use super::key_args::KeyArgs;
 use crate::build_id::note_if_other_build;
 use crate::error::Error;
 use crate::exit::Exit;
@@ -22,9 +21,6 @@ pub struct ReplayArgs {
     /// The directory of a UDP run, a recording, a bundle, or `latest`
     #[arg(default_value = "latest")]
     pub run: String,
-    /// Keys and peer list of the run, if it used keys
-    #[command(flatten)]
-    pub key_args: KeyArgs,
     /// Directory in which runs are saved
     #[arg(long = "runs-dir", value_name = "DIR", default_value = "runs")]
     pub runs_dir: PathBuf,
@@ -79,10 +75,7 @@ pub fn replay(out: Console, registry: &Registry, args: &ReplayArgs) -> Result<Ex
             let message = format!("the recorded scenario has no {node}");
             return Err(Error::file(&recording.path, message));
         }
-        let keys = args
-            .key_args
-            .keys_for(&scenario, &recording.contents.header)?;
-        let replay_result = recording.replay(&scenario, keys, None);
+        let replay_result = recording.replay(&scenario, None);
         if let Some(divergence) = replay_result.divergence {
             note_if_other_build(out, &recording.path);
             out.print(format_args!("{}: {divergence}\n", recording.path.display()));

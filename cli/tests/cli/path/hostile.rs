@@ -1,7 +1,7 @@
 //! An on-path attacker against two nodes that exchange messages over authenticated links.
 //!
-//! The attacker also has the nodes' datagram keys, so it can pass the transport's authentication and exercise the later
-//! checks. It never computes the link layer's authentication tags.
+//! The attacker also has the nodes' secret keys and a session with each node, so it can pass the transport's
+//! authentication and exercise the later checks. It never computes the link layer's authentication tags.
 
 use std::fs;
 use std::io;
@@ -23,7 +23,8 @@ use serde_json::Value;
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::time::{SimDuration, SimTime};
 use tempfile::TempDir;
-use udp::keys::SecretKey;
+use udp::encryption::{OVERHEAD, Sessions};
+use udp::keys::{SecretKey, StaticKeys};
 use udp::peers::Peers;
 use udp::wire::{Cluster, DATAGRAM_MAX, Decoder, Encoder, Message, Recipients, WireLimits};
 
@@ -39,6 +40,7 @@ const UDP_PAYLOAD_MAX: usize = 65_507;
 /// Timeout that only a hung test reaches.
 const TIMEOUT: Duration = Duration::from_secs(250);
 const CLUSTER: &str = "besieged";
+const NODES: [NodeId; 2] = [NodeId(0), NodeId(1)];
 
 /// A node in a separate process, which is killed when the test ends.
 struct Node {
@@ -52,7 +54,9 @@ impl Node {
         let log = fs::File::create(directory.with_extension("said"))
             .expect("the log file can be created");
         let child = stormglass()
-            .args(["udp", "node", "--fresh", "--drain", "10s", "--id"])
+            .args([
+                "udp", "node", "--quiet", "--fresh", "--drain", "10s", "--id",
+            ])
             .arg(id.to_string())
             .arg("--peers")
             .arg(peers)
@@ -135,9 +139,9 @@ struct Attacker {
     /// The socket that sends hostile datagrams.
     attack_socket: UdpSocket,
     rng: ChaCha8Rng,
-    /// The datagram keys of each node.
-    members: [Cluster; 2],
-    /// Captured legitimate datagrams and their senders.
+    /// `sessions[i]` poses as the peer of node i.
+    sessions: [Sessions; 2],
+    /// The plaintext of captured messages, and their senders.
     captured: Vec<(usize, Vec<u8>)>,
     forwarded: u64,
     forwarded_bytes: u64,
@@ -150,7 +154,7 @@ struct Attacker {
 
 impl Attacker {
     /// Binds the two on-path sockets.
-    fn new(members: [Cluster; 2]) -> (Attacker, [UdpSocket; 2]) {
+    fn new(sessions: [Sessions; 2]) -> (Attacker, [UdpSocket; 2]) {
         // Use an address that no other test uses, because these ports are briefly free before the nodes bind them.
         let socket = || UdpSocket::bind("127.77.0.1:0").expect("the socket can be bound");
         let reserved = [socket(), socket()];
@@ -171,7 +175,7 @@ impl Attacker {
             path_sockets,
             nodes,
             attack_socket,
-            members,
+            sessions,
             rng: ChaCha8Rng::seed_from_u64(7),
             captured: Vec::new(),
             forwarded: 0,
@@ -215,11 +219,21 @@ impl Attacker {
                     source, self.nodes[from],
                     "only the node sends to this socket"
                 );
-                let datagram = self.buffer[..length].to_vec();
                 self.forwarded += 1;
                 self.forwarded_bytes += length as u64;
-                let (other, socket) = (1 - from, &self.path_sockets[1 - from]);
-                send(socket, self.nodes[other], &datagram, &mut self.sent[other]);
+                let received = self.sessions[from].receive(
+                    NODES[1 - from],
+                    &self.buffer[..length],
+                    Instant::now(),
+                );
+                self.flush_session(from);
+                let Some((_, datagram)) = received.expect("the attacker has the keys") else {
+                    continue;
+                };
+                self.send_in_session(1 - from, &datagram);
+                if decode_messages(&datagram).is_empty() {
+                    continue;
+                }
                 if self.captured.len() < CAPTURED_MAX {
                     self.captured.push((from, datagram));
                 } else {
@@ -229,6 +243,24 @@ impl Attacker {
             }
         }
         self.forwarded - before
+    }
+
+    /// Sends a datagram that passes the transport's authentication.
+    fn send_in_session(&mut self, to: usize, plaintext: &[u8]) {
+        let result = self.sessions[to].send(NODES[1 - to], NODES[to], plaintext, Instant::now());
+        result.expect("the attacker has the keys");
+        self.flush_session(to);
+    }
+
+    fn flush_session(&mut self, to: usize) {
+        for (_, _, datagram) in self.sessions[to].poll(Instant::now()) {
+            send(
+                &self.path_sockets[to],
+                self.nodes[to],
+                &datagram,
+                &mut self.sent[to],
+            );
+        }
     }
 
     /// Waits briefly and checks that no node sends to the attacker.
@@ -250,12 +282,14 @@ impl Attacker {
         }
     }
 
-    /// Sends one hostile datagram. If `with_valid_tags` is set, some datagrams have a valid transport authentication
-    /// tag.
+    /// Sends one hostile datagram. If `with_valid_tags` is set, it is sent in a session if it fits.
     fn attack(&mut self, with_valid_tags: bool) {
         self.hostile_count += 1;
         let (target, datagram) = self.next_hostile_datagram(with_valid_tags);
         self.hostile_bytes += datagram.len() as u64;
+        if with_valid_tags && !datagram.is_empty() && datagram.len() + OVERHEAD <= DATAGRAM_MAX {
+            return self.send_in_session(target, &datagram);
+        }
         let to = self.nodes[target];
         send(&self.attack_socket, to, &datagram, &mut self.sent[target]);
     }
@@ -292,9 +326,9 @@ impl Attacker {
                 (1 - sender, legitimate)
             }
             3 => {
-                // Legitimate messages, encoded without the keys.
-                let messages = decode_messages(&self.members[1 - sender], &legitimate);
-                let datagram = encode_first_datagram(&Cluster::new(CLUSTER), messages, rng);
+                // Legitimate messages, encoded for another cluster.
+                let messages = decode_messages(&legitimate);
+                let datagram = encode_first_datagram("other", messages, rng);
                 (1 - sender, datagram)
             }
             // A datagram that is too long.
@@ -309,32 +343,27 @@ impl Attacker {
             5 => (1 - sender, legitimate),
             6 => (sender, legitimate),
             7 => {
-                let mut messages = decode_messages(&self.members[1 - sender], &legitimate);
+                // One wrong sender rejects the whole datagram, which would hide the other forgeries in it.
+                let mut messages = decode_messages(&legitimate);
+                messages.truncate(1);
                 for message in &mut messages {
                     forge(message, rng);
                 }
-                (
-                    1 - sender,
-                    encode_first_datagram(&self.members[sender], messages, rng),
-                )
+                (1 - sender, encode_first_datagram(CLUSTER, messages, rng))
             }
             8 => {
                 // A valid tag with random frames.
-                let member = &self.members[1 - victim];
-                let mut bytes = [[0x6D, 1], member.signer()].concat();
+                let mut bytes = vec![0x6D, 1, 0, 0];
                 bytes.extend(random_bytes(rng, 1 + round % 1_100));
-                let to = NodeId(u32::try_from(victim).expect("the node index fits in a u32"));
-                bytes.extend(member.tag(&bytes, to).expect("the victim is a peer"));
+                bytes.extend(Cluster::new(CLUSTER).tag(&bytes));
                 (victim, bytes)
             }
             _ => {
-                // The first fragment of a message that is never completed, from an arbitrary sender.
+                // The first fragment of a message that is never completed.
                 let pick = rng.next_u64();
                 let message = Message {
-                    from: NodeId(u32::try_from(pick % 10_000).expect("the value fits in a u32")),
-                    to: Recipients::One(NodeId(
-                        u32::try_from(victim).expect("the node index fits in a u32"),
-                    )),
+                    from: NODES[1 - victim],
+                    to: Recipients::One(NODES[victim]),
                     incarnation: 0,
                     number: pick,
                     event: pick,
@@ -343,7 +372,7 @@ impl Attacker {
                     delay: SimDuration::ZERO,
                     body: random_bytes(rng, 2_000),
                 };
-                let first = encode_first_datagram(&self.members[1 - victim], vec![message], rng);
+                let first = encode_first_datagram(CLUSTER, vec![message], rng);
                 (victim, first)
             }
         }
@@ -351,8 +380,8 @@ impl Attacker {
 }
 
 /// Decodes the messages in a legitimate datagram.
-fn decode_messages(receiver: &Cluster, datagram: &[u8]) -> Vec<Message> {
-    let mut decoder = Decoder::new(receiver, &WireLimits::DEFAULT);
+fn decode_messages(datagram: &[u8]) -> Vec<Message> {
+    let mut decoder = Decoder::new(&Cluster::new(CLUSTER), &WireLimits::DEFAULT);
     let mut messages = Vec::new();
     let _ = decoder.decode(datagram, SimTime::ZERO, |message| {
         messages.push(message.clone())
@@ -360,13 +389,9 @@ fn decode_messages(receiver: &Cluster, datagram: &[u8]) -> Vec<Message> {
     messages
 }
 
-/// Encodes the messages with the cluster's keys and returns the first datagram.
-fn encode_first_datagram(
-    cluster: &Cluster,
-    messages: Vec<Message>,
-    rng: &mut ChaCha8Rng,
-) -> Vec<u8> {
-    let mut encoder = Encoder::new(cluster, &WireLimits::DEFAULT);
+/// Encodes the messages for the cluster and returns the first datagram.
+fn encode_first_datagram(cluster: &str, messages: Vec<Message>, rng: &mut ChaCha8Rng) -> Vec<u8> {
+    let mut encoder = Encoder::new(&Cluster::new(cluster), &WireLimits::DEFAULT);
     let mut first = None;
     let mut keep = |bytes: &[u8]| {
         first.get_or_insert_with(|| bytes.to_vec());
@@ -518,16 +543,15 @@ fn assert_withstands_attack(count: u64) {
     let list = keys.join("peers.ron");
     let keys = fs::read_to_string(&list).expect("keygen wrote the peer list");
     let public = Peers::read(&list).expect("the peer list is valid").keys();
-    let members = [0, 1].map(|id: u32| {
-        let secret = SecretKey::read(&secret(id as usize)).expect("keygen wrote the secret key");
-        let keyring = secret.derive_keyring(
-            CLUSTER,
-            NodeId(id),
-            public.as_deref().expect("the peer list should have keys"),
-        );
-        Cluster::new(CLUSTER).with_keys(keyring.expect("the keys match"))
+    let sessions = [1, 0].map(|id: usize| {
+        let secret = SecretKey::read(&secret(id)).expect("keygen wrote the secret key");
+        let public = public.as_deref().expect("the peer list should have keys");
+        Sessions::new(
+            CLUSTER.to_owned(),
+            StaticKeys::new(NODES[id], &secret, public),
+        )
     });
-    let (mut attacker, reserved) = Attacker::new(members);
+    let (mut attacker, reserved) = Attacker::new(sessions);
     let start = |id: usize| {
         let peers = directory.path().join(format!("peers-{id}.ron"));
         fs::write(&peers, attacker.peer_list(id, &keys)).expect("the peer list can be written");
@@ -569,9 +593,8 @@ fn assert_withstands_attack(count: u64) {
         for _ in 0..100 {
             let captured = attacker.captured.choose(&mut attacker.rng);
             let (sender, datagram) = captured.expect("datagrams were captured").clone();
-            attacker.hostile_bytes += datagram.len() as u64;
-            let (to, sent) = (attacker.nodes[1 - sender], &mut attacker.sent[1 - sender]);
-            send(&attacker.attack_socket, to, &datagram, sent);
+            attacker.hostile_bytes += (datagram.len() + OVERHEAD) as u64;
+            attacker.send_in_session(1 - sender, &datagram);
             attacker.forward();
         }
     });
@@ -621,15 +644,21 @@ fn assert_withstands_attack(count: u64) {
         );
         assert_eq!(
             count("sockets/received"),
-            count("datagrams/datagrams") + count("sockets/truncated")
+            count("encryption/datagrams") + count("sockets/truncated")
         );
-        for reason in ["too_short", "too_long", "bad_magic", "bad_tag", "malformed"] {
+        for reason in [
+            "too_short",
+            "bad_magic",
+            "bad_tag",
+            "malformed",
+            "wrong_endpoints",
+        ] {
             assert!(
                 count(&format!("datagrams/{reason}")) > 0,
                 "{reason}: {metrics}"
             );
         }
-        for reason in ["delay_too_long", "unknown_sender", "malformed"] {
+        for reason in ["delay_too_long", "malformed"] {
             assert!(
                 count(&format!("messages/{reason}")) > 0,
                 "{reason}: {metrics}"
@@ -645,9 +674,6 @@ fn assert_withstands_attack(count: u64) {
         .args(["udp", "collect", "--json", "--runs-dir"])
         .arg(directory.path().join("runs"))
         .args([&nodes[0].directory, &nodes[1].directory])
-        .args(["--peers".as_ref(), list.as_os_str()])
-        .args(["--key".as_ref(), secret(0).as_os_str()])
-        .args(["--key".as_ref(), secret(1).as_os_str()])
         .output()
         .expect("the command should start");
     let run = first_run(&collected);

@@ -50,7 +50,7 @@ esac
 
 nodes=()
 for i in 0 1; do
-  ip netns exec "h$i" "$stormglass" udp node "${@//\{i\}/$i}" --id "$i" --fresh --drain 10s -o "$dir/n$i" >"$dir/said-$i" 2>&1 &
+  ip netns exec "h$i" "$stormglass" udp node "${@//\{i\}/$i}" --id "$i" --quiet --fresh --drain 10s -o "$dir/n$i" >"$dir/said-$i" 2>&1 &
   nodes+=($!)
 done
 

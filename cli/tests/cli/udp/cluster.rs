@@ -1,7 +1,6 @@
 //! A cluster in which each node is a separate process that can be killed and restarted.
 
 use std::path::PathBuf;
-use std::time::Instant;
 
 use rustix::process::Signal;
 use serde_json::Value;
@@ -12,7 +11,6 @@ use super::workspace::{COMMAND_TIMEOUT, RunningCommand, TestWorkspace, loopback_
 pub struct Cluster {
     pub workspace: TestWorkspace,
     clients: &'static [u32],
-    start_time: Instant,
 }
 
 impl Cluster {
@@ -22,26 +20,17 @@ impl Cluster {
         let workspace = TestWorkspace::new();
         workspace.write("cluster.ron", scenario);
         workspace.write("peers.ron", &loopback_peers("cluster", nodes));
-        Cluster {
-            workspace,
-            clients,
-            start_time: Instant::now(),
-        }
+        Cluster { workspace, clients }
     }
 
     /// Starts or restarts a node.
     pub fn start(&self, node: u32, fresh: bool) -> RunningCommand {
         let (id, state) = (node.to_string(), format!("state-{node}.redb"));
-        let elapsed = format!("{}ms", self.start_time.elapsed().as_millis());
         let mut arguments = vec!["udp", "node", "cluster.ron", "--peers", "peers.ron"];
         arguments.extend(["--id", &id, "--state", &state, "-o", "out", "--quiet"]);
         let is_client = self.clients.contains(&node);
         arguments.extend(["--drain", if is_client { "1h" } else { "0s" }]);
-        if fresh {
-            arguments.push("--fresh");
-        } else {
-            arguments.extend(["--start-time", &elapsed]);
-        }
+        arguments.extend(fresh.then_some("--fresh"));
         self.workspace.start(&arguments)
     }
 

@@ -162,15 +162,15 @@ fn two_terminal_demo_passes() {
     assign_free_ports(&path.join("keys/peers.ron"));
     let spawn = |line: &str| -> Child {
         let mut command = parse_command(path, line);
-        // The scenario's deadline and time limit assume that both nodes start together.
+        // A busy host may exceed the scenario's deadline and time limit.
         command.args(["--set", UNTIMED, "--set", r#"stop.at="1h""#]);
         command.stdout(Stdio::piped()).stderr(Stdio::piped());
         command.spawn().expect("the command should start")
     };
     let node_0 = spawn(first);
     // Start the second node later.
-    let recording = path.join("runs/node/n0-0.recording");
-    assert!(wait_until(COMMAND_TIMEOUT, || recording.exists()));
+    let database = path.join("runs/node/n0.redb");
+    assert!(wait_until(COMMAND_TIMEOUT, || database.exists()));
     let node_1 = spawn(second);
     let metrics = path.join("runs/node/n1.metrics.jsonl");
     wait_until(COMMAND_TIMEOUT, || {
@@ -196,14 +196,6 @@ fn two_terminal_demo_passes() {
     let replayed = run_line(path, replay);
     let printed = to_text(&replayed.stdout);
     assert_eq!(replayed.status.code(), Some(0), "{printed}");
-    // Replay fails without the original keys.
-    let keyless_replay = run_line(path, "stormglass udp replay runs/node");
-    assert_eq!(
-        keyless_replay.status.code(),
-        Some(2),
-        "{}",
-        to_text(&keyless_replay.stdout)
-    );
 }
 
 /// A key file that other users can read is rejected, and the error explains the fix.

@@ -64,9 +64,13 @@ pub(crate) fn kill_repeatedly(
     if !has_started || victim.has_exited() {
         panic!("the node did not start: {:?}", victim.kill_and_wait());
     }
+    // The run begins when all nodes are up.
+    assert!(wait_until(COMMAND_TIMEOUT, || has_recovered(
+        cluster, node, None
+    )));
     for kill in 1..=kills {
         let during_startup = kill % 5 == 0;
-        let wait = rng.random_range(0..if during_startup { 40 } else { 200 });
+        let wait = rng.random_range(0..if during_startup { 150 } else { 200 });
         if during_startup {
             *victim = cluster.start(node, false);
         }

@@ -16,6 +16,8 @@ mod workspace;
 #[cfg(unix)]
 mod broker;
 #[cfg(unix)]
+mod by_hand;
+#[cfg(unix)]
 mod cluster;
 #[cfg(unix)]
 mod demonstration;

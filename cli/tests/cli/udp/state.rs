@@ -41,7 +41,7 @@ impl Node {
 
     /// Runs node 0, unless the arguments select another node.
     fn run(&self, extra_args: &[&str]) -> CommandOutput {
-        let mut arguments = vec!["udp", "node", "-o", "out"];
+        let mut arguments = vec!["udp", "node", "-o", "out", "--start-time", "0s"];
         for (flag, value) in [
             ("--peers", "peers.ron"),
             ("--id", "0"),
@@ -167,7 +167,15 @@ fn second_instance_of_a_node_is_rejected() {
     let running = node.workspace.start(
         &[
             &arguments[..],
-            &["--state", "state.redb", "--fresh", "-o", "out"],
+            &[
+                "--state",
+                "state.redb",
+                "--fresh",
+                "-o",
+                "out",
+                "--start-time",
+                "0s",
+            ],
         ]
         .concat(),
     );
