@@ -179,7 +179,9 @@ pub fn plan_runs_in_ci(
     }
     for planned in &planned {
         let program = planned.scenario.protocol.external_program();
-        program.map_or(Ok(()), |program| check_executable(&program.path))?;
+        program.map_or(Ok(()), |program| {
+            check_executable(&program.path, &program.directory)
+        })?;
     }
     let mut interposers = planned
         .iter()
@@ -193,20 +195,24 @@ pub fn plan_runs_in_ci(
     Ok((sources, planned))
 }
 
-/// Fails unless `program` is an executable file or the name of one on the `PATH`.
-pub fn check_executable(program: &str) -> Result<(), Error> {
-    let problem = match which::which(program) {
+/// Fails unless `program` is an executable file relative to `directory`, or the name of one on the `PATH`.
+pub fn check_executable(program: &str, directory: &Path) -> Result<(), Error> {
+    let find = |name: &str| which::which_in(name, std::env::var_os("PATH"), directory);
+    let problem = match find(program) {
+        _ if !directory.is_dir() => {
+            format!("its `directory`, {}, does not exist", directory.display())
+        }
         Ok(_) => return Ok(()),
-        Err(_) if Path::new(program).is_dir() => "it is a directory".to_owned(),
-        Err(_) if which::which(format!("./{program}")).is_ok() => {
+        Err(_) if directory.join(program).is_dir() => "it is a directory".to_owned(),
+        Err(_) if find(&format!("./{program}")).is_ok() => {
             format!("it is not on the PATH; write `./{program}`")
         }
-        Err(_) if Path::new(program).exists() => {
+        Err(_) if directory.join(program).exists() => {
             format!(
                 "it is not executable; run `chmod +x {program}`, and start a relative path with `./`"
             )
         }
-        Err(_) => "no such file in the current directory or on the PATH".to_owned(),
+        Err(_) => format!("no such file in {} or on the PATH", directory.display()),
     };
     Err(Error::usage(format!("cannot start `{program}`: {problem}")))
 }

@@ -14,7 +14,6 @@ extern crate alloc;
 pub(crate) use spec::seen;
 pub use spec::{byzantine, link, replicated_log, signature};
 
-pub mod broadcast;
 pub mod clock;
 pub mod consensus;
 pub mod coordination;
@@ -22,6 +21,7 @@ pub mod detectors;
 pub mod gossip;
 pub mod group;
 pub mod messaging;
+pub mod multicast;
 pub mod replication;
 pub mod request_ids;
 pub mod rpc;

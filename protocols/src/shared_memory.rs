@@ -4,7 +4,7 @@
 //! set and locks the page until the faulting process confirms the transfer. Page p is managed, and initially owned, by
 //! process p mod N. A page has either one writer or any number of readers.
 //!
-//! * Requires perfect links. Provides sequential consistency.
+//! * Requires reliable links. Provides sequential consistency.
 //! * Cost: an access to a local page takes no message. A read fault takes 4 (`Fault`, `Forward`, `Page`,
 //!   `Confirmation`). A write fault takes 4 + 2c, where c is the number of other read copies besides the owner's. These
 //!   counts include the messages that a process with several roles sends to itself.
@@ -92,7 +92,7 @@ pub struct Ivy {
 
 impl Protocol for Ivy {
     type Offers = SharedMemory;
-    type Needs = Link<Message, Perfect>;
+    type Needs = Link<Message, Reliable>;
     type Timer = Never;
     type Disk = ();
 
@@ -254,7 +254,7 @@ impl ProtocolSpec for IvySettings {
     };
     type Port = SharedMemory;
     type Message = Message;
-    type Links = Perfect;
+    type Links = Reliable;
 
     fn fault_tolerance(&self, _: u32) -> Option<FaultTolerance> {
         Some(FaultTolerance::NO_CRASH)

@@ -53,10 +53,10 @@ link!(
     "CGR 2.2 (module)"
 );
 link!(
-    PerfectLink,
-    Perfect,
+    ReliableLink,
+    Reliable,
     CrashStop,
-    "perfect link: exactly-once delivery despite loss",
+    "reliable link: exactly-once delivery despite loss",
     "1 + 1 ack",
     "CGR 2.3 (module)"
 );
@@ -64,7 +64,7 @@ link!(
     LoggedLink,
     Logged,
     CrashRecovery,
-    "logged perfect link: exactly-once delivery across restarts",
+    "logged reliable link: exactly-once delivery across restarts",
     "1 + 1 ack",
     "CGR 2.4 (module)"
 );
@@ -72,7 +72,7 @@ link!(
     FifoLink,
     Fifo,
     CrashStop,
-    "FIFO perfect link: exactly-once delivery in order",
+    "FIFO reliable link: exactly-once delivery in order",
     "1 + 1 ack",
     "CGR 2.11 (algorithm)"
 );
@@ -80,7 +80,7 @@ link!(
     AuthenticatedLink,
     Authenticated,
     Byzantine,
-    "authenticated perfect link: senders cannot be forged",
+    "authenticated reliable link: senders cannot be forged",
     "1 + 1 ack",
     "CGR 2.5 (module)"
 );

@@ -12,7 +12,7 @@ use crate::format::{Fields, Variation};
 #[diagnostic::on_unimplemented(
     message = "the port `{Self}` cannot be used in scenarios",
     label = "this port does not implement `PortSpec`",
-    note = "use a port from the `protocols` crate, such as `Multicast<Text, Reliable>`, or declare the operations, \
+    note = "use a port from the `protocols` crate, such as `MulticastPort<Text, Reliable>`, or declare the operations, \
         properties and metrics of a custom port with `impl PortSpec for {Self}`"
 )]
 pub trait PortSpec: Port<Request: Send + Sync> {

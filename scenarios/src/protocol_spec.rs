@@ -4,7 +4,9 @@
 //! the operations and properties of a port, and is shared by all protocols that offer that port. A
 //! [`Registry`](crate::registry::Registry) holds the available protocols.
 
-use sim_core::kernel::port::{Authenticated, FairLoss, Fifo, Guarantee, Logged, Perfect, Stubborn};
+use sim_core::kernel::port::{
+    Authenticated, FairLoss, Fifo, Guarantee, Logged, Reliable, Stubborn,
+};
 pub use sim_core::kernel::protocol_spec::ProtocolSpec;
 
 use crate::format::LinkGuarantee;
@@ -19,7 +21,7 @@ impl<R: ProtocolSpec<Port: PortSpec, Links: LinkRequirement>> RunnableSpec for R
 #[diagnostic::on_unimplemented(
     message = "`{Self}` is not a link guarantee",
     label = "expected a link guarantee",
-    note = "write `FairLoss`, `Stubborn`, `Perfect`, `Logged`, `Fifo` or `Authenticated`"
+    note = "write `FairLoss`, `Stubborn`, `Reliable`, `Logged`, `Fifo` or `Authenticated`"
 )]
 pub trait LinkRequirement: Guarantee {
     /// The guarantee as a value.
@@ -34,7 +36,7 @@ impl LinkRequirement for Stubborn {
     const GUARANTEE: LinkGuarantee = LinkGuarantee::Stubborn;
 }
 
-impl LinkRequirement for Perfect {
+impl LinkRequirement for Reliable {
     const GUARANTEE: LinkGuarantee = LinkGuarantee::Reliable;
 }
 

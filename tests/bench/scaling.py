@@ -14,7 +14,7 @@ import tempfile
 from pathlib import Path
 
 PROTOCOLS = """
-    PerfectLink EagerMulticast UniformMajorityAck CausalMulticast IsisMulticast Bracha PushGossip
+    ReliableLink EagerMulticast UniformMajorityAck CausalMulticast IsisMulticast Bracha PushGossip
     HeartbeatDetector Swim QuorumRegister RicartAgrawala LeaseManager RetryRpc Services Queue PartitionedLog
     InSyncReplicas Topics TwoPhaseCommit Raft Pbft ReplicatedService
 """.split()

@@ -1,9 +1,9 @@
 //! Byzantine attacks on protocols that assume only crash faults.
 
-use protocols::broadcast::property::checker;
-use protocols::broadcast::{Basic, Broadcast, Eager, Multicast, Originator, Reliable};
 use protocols::byzantine::{Byzantine, ByzantineBehavior};
 use protocols::link::AssumedLink;
+use protocols::multicast::property::checker;
+use protocols::multicast::{Basic, Eager, Multicast, MulticastPort, Originator, Reliable};
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::property::CheckResult;
 use sim_core::kernel::text::Text;
@@ -11,7 +11,7 @@ use sim_core::sim::{Setup, Sim, SimOutcome};
 
 use crate::mutants::WithByzantineNode;
 
-type Port = Multicast<Text, Reliable>;
+type Port = MulticastPort<Text, Reliable>;
 
 const PROPERTIES: [&str; 6] = [
     "validity",
@@ -49,14 +49,14 @@ fn eager() -> Eager<Text> {
     Eager::new(Originator::Immediate, None)
 }
 
-/// Runs four processes, of which node 0 broadcasts once. Returns the violated properties and the outcome. The checkers
+/// Runs four processes, of which node 0 multicasts once. Returns the violated properties and the outcome. The checkers
 /// know that node 0 may be Byzantine.
 fn run<P: Node<Offers = Port>>(program: impl Fn(NodeId) -> P) -> (Vec<&'static str>, SimOutcome) {
     let mut sim = Sim::new(Setup::new(4, 1), program);
     sim.request(
         SimDuration::from_millis(1),
         NodeId(0),
-        Broadcast("yes".into()),
+        Multicast("yes".into()),
     );
     for name in PROPERTIES {
         let property = checker::<Text, Reliable>(name, 4)
@@ -88,7 +88,7 @@ fn run_with_byzantine_sender(behaviors: &[ByzantineBehavior]) -> (Vec<&'static s
         };
         ActivateAdversary
             .over(process)
-            .over(AssumedLink::<_, Perfect>::new())
+            .over(AssumedLink::<_, Reliable>::new())
     })
 }
 
@@ -100,14 +100,14 @@ fn wrapper_does_not_affect_honest_process() {
         let honest = eager().over(Basic::new());
         ActivateAdversary
             .over(honest)
-            .over(AssumedLink::<_, Perfect>::new())
+            .over(AssumedLink::<_, Reliable>::new())
     });
     assert_eq!(violated, [""; 0]);
     assert_eq!(wrapped.fingerprint, plain.fingerprint);
     assert_eq!(wrapped.counters, plain.counters);
 }
 
-/// A crash-tolerant broadcast identifies messages by ID, and an equivocating sender gives two messages the same ID.
+/// A crash-tolerant multicast identifies messages by ID, and an equivocating sender gives two messages the same ID.
 /// Properties that exempt Byzantine processes must still hold.
 #[test]
 fn equivocation_violates_consistency_and_agreement_in_crash_model() {
@@ -121,9 +121,9 @@ fn equivocation_violates_consistency_and_agreement_in_crash_model() {
     assert_eq!(outcome.marks["byzantine_equivocated"].count, 1);
 }
 
-/// Eager broadcast tolerates omissions and flooding by one process, because the others relay and deduplicate messages.
+/// Eager multicast tolerates omissions and flooding by one process, because the others relay and deduplicate messages.
 #[test]
-fn silence_and_floods_do_not_break_eager_broadcast() {
+fn silence_and_floods_do_not_break_eager_multicast() {
     let silent = ByzantineBehavior::Silent {
         kinds: vec![],
         to: vec![NodeId(2), NodeId(3)],

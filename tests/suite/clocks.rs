@@ -2,13 +2,13 @@
 //! clocks.
 
 use proptest::prelude::{Strategy, any, prop_assert, prop_assert_eq, proptest};
-use protocols::broadcast::{Basic, BestEffort, Broadcast};
 use protocols::clock::property::{assertable, checker};
 use protocols::clock::{
     AnyClock, Clock, ClockKind, HybridClock, HybridTime, LamportClock, LamportTime, Timestamp,
     Timestamping, VectorClock, VectorTime,
 };
 use protocols::link::{AssumedLink, IdentityLink};
+use protocols::multicast::{Basic, BestEffort, Multicast};
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::property::CheckResult;
 use sim_core::kernel::random::Delay;
@@ -35,7 +35,7 @@ impl<C: Clock> Clock for NoMergeClock<C> {
     }
 }
 
-/// A vector clock that counts only receive events, not its own broadcasts.
+/// A vector clock that counts only receive events, not its own multicasts.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct NoTickClock {
     vector: VectorClock,
@@ -85,14 +85,14 @@ fn violated_properties<C: Clock>(clock: C, lag: SimDuration) -> Vec<&'static str
     }
     let mut sim = Sim::new(setup, |_| {
         Timestamping::new(clock.clone())
-            .over(IdentityLink::new().beside(Basic::<_, Perfect>::new()))
+            .over(IdentityLink::new().beside(Basic::<_, Reliable>::new()))
             .over(AssumedLink::new())
     });
     for (at, node, payload) in [(100, 0, 1), (200, 1, 2), (200, 2, 3), (300, 0, 4)] {
         sim.request(
             SimDuration::from_millis(at),
             NodeId(node),
-            Request::Multicast(Broadcast(payload)),
+            Request::Multicast(Multicast(payload)),
         );
     }
     // The replies are concurrent, and a plain multicast has no total order.

@@ -5,8 +5,8 @@ use scenarios::format::{Overrides, Sources, read};
 use scenarios::run::{AssertionStatus, Run, RunOptions, run};
 use sim_core::trace::TraceEventKind;
 
-/// Runs three nodes that each broadcast every 10 ms, and checks `confidentiality` and then `agreement`.
-fn broadcast(fields: &str, record: bool) -> Run {
+/// Runs three nodes that each multicast every 10 ms, and checks `confidentiality` and then `agreement`.
+fn multicast(fields: &str, record: bool) -> Run {
     let text = format!(
         r#"(name: "test", nodes: 3, protocol: EagerMulticast, {fields},
             workload: [(every: "10ms", count: 5, node: All, do: Multicast("m"))],
@@ -52,7 +52,7 @@ fn the_verdict_depends_on_the_links_and_on_what_was_captured() {
             NotExercised,
         ),
     ] {
-        let run = broadcast(&format!("links: {links}, faults: [{faults}]"), false);
+        let run = multicast(&format!("links: {links}, faults: [{faults}]"), false);
         assert_eq!(run.assertions[0].status, expected, "{links}, {faults}");
     }
 }
@@ -62,7 +62,7 @@ fn the_verdict_depends_on_the_links_and_on_what_was_captured() {
 fn an_eavesdropper_captures_exactly_its_links_during_its_interval() {
     let fields =
         r#"links: Reliable, faults: [Eavesdrop(from: [0, 2], to: 1, at: "15ms", until: "35ms")]"#;
-    let trace = broadcast(fields, true)
+    let trace = multicast(fields, true)
         .trace
         .expect("the run should have a trace");
     let captured = trace.events.iter().filter(|event| {
@@ -70,7 +70,7 @@ fn an_eavesdropper_captures_exactly_its_links_during_its_interval() {
             && (15_000_000..35_000_000).contains(&event.at.as_nanos())
     });
     let captured: Vec<u64> = captured.map(|event| event.id).collect();
-    let run = broadcast(fields, false);
+    let run = multicast(fields, false);
     assert_eq!(run.faults[0].fired, captured.len() as u64);
     let last = run.assertions[0]
         .explanation
@@ -91,7 +91,7 @@ fn an_eavesdropper_captures_exactly_its_links_during_its_interval() {
 fn an_eavesdropper_extends_no_deadline() {
     let fields = r#"links: Encrypted(Reliable), network: (latency: Fixed("5ms")), faults: [Eavesdrop(until: "1s")]"#;
     assert_eq!(
-        broadcast(fields, false).assertions[1].status,
+        multicast(fields, false).assertions[1].status,
         AssertionStatus::Violated
     );
 }

@@ -12,7 +12,7 @@ use sim_core::sim::Counters;
 /// node.
 const DELAYS: [&str; 6] = [
     "Fixed(\"7ms\")",
-    "Uniform(\"0ms\", \"150ms\")",
+    "Uniform(min: \"0ms\", max: \"150ms\")",
     "Exponential(mean: \"20ms\", max: \"190ms\")",
     "Normal(mean: \"50ms\", sd: \"15ms\", max: \"190ms\")",
     "LogNormal(median: \"10ms\", p99: \"100ms\", max: \"190ms\")",

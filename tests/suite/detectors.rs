@@ -160,7 +160,7 @@ fn each_mutant_is_caught_by_exactly_its_property() {
 #[test]
 fn perfect_detector_period_must_exceed_round_trip() {
     let with_period =
-        |period| move || ExcludeOnTimeout::new(MS(period)).over(AssumedLink::<_, Perfect>::new());
+        |period| move || ExcludeOnTimeout::new(MS(period)).over(AssumedLink::<_, Reliable>::new());
     for latency in [1, 20, 50] {
         let with_long_period = run(MS(latency), true, with_period(2 * latency + 1)).0;
         assert_eq!(with_long_period, [""; 0], "{latency} ms");

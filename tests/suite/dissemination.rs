@@ -1,9 +1,9 @@
 //! Gossip dissemination metrics: each mutant changes its own metric and no other.
 
-use protocols::broadcast::property::Dissemination;
-use protocols::broadcast::{Broadcast, Multicast, Probabilistic};
 use protocols::gossip::{Data, Fanout, Push};
 use protocols::link::AssumedLink;
+use protocols::multicast::property::Dissemination;
+use protocols::multicast::{Multicast, MulticastPort, Probabilistic};
 use scenarios::metrics::{MetricValue, Metrics};
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::random::Delay;
@@ -20,7 +20,7 @@ enum Bug {
     NeverDelivers,
     /// Node 2 delivers everything twice.
     DeliversTwice,
-    /// Node 2 also delivers a message that was never broadcast.
+    /// Node 2 also delivers a message that was never multicast.
     CreatesMessage,
     /// Node 2 delivers three rounds late.
     DeliversLate,
@@ -32,23 +32,23 @@ enum Bug {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct UpperMutant(Bug);
 
-/// Payload of the first broadcast, whose delivery [`Bug::DeliversLate`] delays.
+/// Payload of the first multicast, whose delivery [`Bug::DeliversLate`] delays.
 const FIRST_PAYLOAD: u8 = 7;
 
 impl Protocol for UpperMutant {
-    type Offers = Multicast<u8, Probabilistic>;
-    type Needs = Multicast<u8, Probabilistic>;
+    type Offers = MulticastPort<u8, Probabilistic>;
+    type Needs = MulticastPort<u8, Probabilistic>;
     type Timer = char;
     type Disk = ();
 
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
-        let delayed_delivery = protocols::broadcast::Deliver {
+        let delayed_delivery = protocols::multicast::Deliver {
             origin: NodeId(0),
             payload: FIRST_PAYLOAD,
         };
         match event {
             Event::Boot(_) => (),
-            Event::Request(broadcast) => fx.request(broadcast),
+            Event::Request(multicast) => fx.request(multicast),
             Event::Indication(delivery) if fx.me() == NodeId(2) => match self.0 {
                 Bug::NeverDelivers => (),
                 Bug::DeliversLate => fx.arm('x', PERIOD.saturating_mul(3)),
@@ -58,7 +58,7 @@ impl Protocol for UpperMutant {
                 }
                 Bug::CreatesMessage => {
                     fx.indicate(delivery.clone());
-                    fx.indicate(protocols::broadcast::Deliver {
+                    fx.indicate(protocols::multicast::Deliver {
                         payload: 99,
                         ..delivery
                     });
@@ -97,7 +97,7 @@ impl Protocol for LowerMutant {
 }
 
 /// Runs the mutant and returns the delivery ratio, residue, traffic and number of rounds.
-fn measure(bug: Bug, broadcast_count: u32, fault: Option<Fault>) -> [Option<MetricValue>; 4] {
+fn measure(bug: Bug, multicast_count: u32, fault: Option<Fault>) -> [Option<MetricValue>; 4] {
     let mut setup = Setup::new(NODES, 1);
     setup.network.default_channel.latency = Delay::Fixed(SimDuration::from_millis(10))
         .sampler()
@@ -111,14 +111,14 @@ fn measure(bug: Bug, broadcast_count: u32, fault: Option<Fault>) -> [Option<Metr
             .over(AssumedLink::new())
     };
     let mut sim = Sim::new(setup, program);
-    for index in 0..broadcast_count {
+    for index in 0..multicast_count {
         let time = SimDuration::from_millis(95 + u64::from(index));
         sim.request(
             time,
             NodeId(0),
-            Broadcast(
+            Multicast(
                 FIRST_PAYLOAD
-                    + u8::try_from(index).expect("the broadcast index should fit in a u8"),
+                    + u8::try_from(index).expect("the multicast index should fit in a u8"),
             ),
         );
     }
@@ -141,7 +141,7 @@ fn ratio_value(numerator: u64, denominator: u64) -> Option<MetricValue> {
 
 #[test]
 fn each_mutant_changes_only_its_metric() {
-    // The sender broadcasts and delivers in round 0, and the others deliver in round 1. Each of five nodes sends four
+    // The sender multicasts and delivers in round 0, and the others deliver in round 1. Each of five nodes sends four
     // copies.
     let (full_ratio, zero_residue, copies, rounds) = (
         ratio_value(5, 5),
@@ -173,7 +173,7 @@ fn each_mutant_changes_only_its_metric() {
 }
 
 #[test]
-fn metrics_exclude_crashed_nodes_and_count_each_broadcast() {
+fn metrics_exclude_crashed_nodes_and_count_each_multicast() {
     let crash = Fault::crash(0, NodeId(3), Trigger::Start);
     let [ratio, residue, ..] = measure(Bug::None, 1, Some(crash.clone()));
     assert_eq!([ratio, residue], [ratio_value(4, 4), ratio_value(0, 4)]);
@@ -182,6 +182,6 @@ fn metrics_exclude_crashed_nodes_and_count_each_broadcast() {
 }
 
 #[test]
-fn run_without_broadcasts_has_no_metrics() {
+fn run_without_multicasts_has_no_metrics() {
     assert_eq!(measure(Bug::None, 0, None), [None; 4]);
 }

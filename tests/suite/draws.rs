@@ -3,8 +3,8 @@
 
 use std::collections::BTreeMap;
 
-use protocols::broadcast::{Basic, Broadcast, Eager, Originator};
 use protocols::link::AssumedLink;
+use protocols::multicast::{Basic, Eager, Multicast, Originator};
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::random::Delay;
 use sim_core::sim::{Fault, Setup, Sim, Trigger};
@@ -43,7 +43,7 @@ fn message_outcomes(
     setup.faults = crashes.to_vec();
     let mut sim = Sim::new(setup, |_| {
         Eager::<u8>::new(Originator::Immediate, None)
-            .over(Basic::<_, Perfect>::new())
+            .over(Basic::<_, Reliable>::new())
             .over(AssumedLink::new())
     });
     sim.record(Recorder::new(false, 100_000).with_faults(vec![String::new(); crashes.len()]));
@@ -51,7 +51,7 @@ fn message_outcomes(
         sim.request(
             SimDuration::from_millis(at),
             NodeId(node),
-            Broadcast(u8::try_from(at + u64::from(node)).expect("the value should fit in a u8")),
+            Multicast(u8::try_from(at + u64::from(node)).expect("the value should fit in a u8")),
         );
     }
     let trace = sim

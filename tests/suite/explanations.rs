@@ -39,9 +39,9 @@ fn explains_loss_by_partition() {
         r#"nodes: 5, protocol: EagerMulticast, links: Weaker(FairLoss), network: (latency: Fixed("1ms")),
         faults: [
             Crash(node: 4, at: "9s"),
-            Crash(node: 3, at: "80ms", restart: "90ms"),
-            Partition(groups: [[0, 1], [2, 3, 4]], at: "2ms", heal: "50ms"),
-            Isolate(node: 1, at: "60ms", heal: "70ms"),
+            Crash(node: 3, at: "80ms", until: "90ms"),
+            Partition(groups: [[0, 1], [2, 3, 4]], at: "2ms", until: "50ms"),
+            Isolate(node: 1, at: "60ms", until: "70ms"),
         ],
         workload: [(at: "3ms", node: 0, do: Multicast("hello"))],
         expect: ["eventually agreement within 1s"]"#,
@@ -91,9 +91,9 @@ fn explains_messages_held_until_heal() {
 #[test]
 fn explains_state_lost_in_restart() {
     let explanation = explain(
-        r#"nodes: 2, protocol: PerfectLink,
+        r#"nodes: 2, protocol: ReliableLink,
         network: (latency: Fixed("1ms"), between: [(from: 1, to: 0, loss: 1)]),
-        faults: [Crash(node: 1, at: "4500us", restart: "6ms"), Crash(node: 0, at: "300ms")],
+        faults: [Crash(node: 1, at: "4500us", until: "6ms"), Crash(node: 0, at: "300ms")],
         workload: [(at: "3ms", node: 0, do: Send(1, "hello"))],
         expect: ["always no_duplication"]"#,
     );
@@ -207,7 +207,7 @@ fn explains_every_loss_reason() {
         network: (latency: Fixed("1ms"), between: [(from: 0, to: 3, loss: 1), (from: 0, to: 4, corrupt: 1)]),
         faults: [
             Omission(node: 2, receive: 1, at: "1ms", for: "1s"),
-            Crash(node: 1, at: "1ms", restart: "10ms", disk: Lost),
+            Crash(node: 1, at: "1ms", until: "10ms", disk: Lost),
         ],
         workload: [(at: "3ms", node: 0, do: Multicast("hello"))],
         expect: ["eventually validity within 1s"]"#,
@@ -285,7 +285,7 @@ fn explains_dropped_ack() {
     let explanation = explain(
         r#"nodes: 3, protocol: Queue(visibility: "500ms", processing: Fixed("20ms")),
         workload: [(at: "0s", node: 2, do: Publish(key: "bob"))],
-        faults: [Partition(groups: [[0, 2], [1]], at: "10ms", heal: "100ms")], expect: ["always no_duplicate_effect"]"#,
+        faults: [Partition(groups: [[0, 2], [1]], at: "10ms", until: "100ms")], expect: ["always no_duplicate_effect"]"#,
     );
     let lost = "22.000ms  message #4 from node 1 to node 0 was dropped by a partition: Ack{#2.0} [faults[0]]";
     assert!(
@@ -379,7 +379,7 @@ fn explains_latency_and_count_failures() {
 fn explains_slow_run_by_its_last_event() {
     let explanation = explain(
         r#"nodes: 3, protocol: EagerMulticast, network: (latency: Fixed("1ms")), links: Reliable(rto: "200ms"),
-        faults: [Partition(groups: [[0], [1, 2]], at: "0s", heal: "100ms")],
+        faults: [Partition(groups: [[0], [1, 2]], at: "0s", until: "100ms")],
         workload: [(at: "3ms", node: 0, do: Multicast("hello"))],
         expect: ["virtual_time < 100ms"]"#,
     );
@@ -421,7 +421,7 @@ fn explains_early_violation_in_long_run() {
 fn slowest_command_is_explained_by_own_commit() {
     let explanation = explain(
         r#"nodes: 3, protocol: Raft, network: (latency: Fixed("1ms")),
-        faults: [Partition(groups: [[0], [1, 2]], at: "1s", heal: "2s")],
+        faults: [Partition(groups: [[0], [1, 2]], at: "1s", until: "2s")],
         workload: [
             (at: "500ms", node: 0, do: Append("before")),
             (at: "1100ms", node: 0, do: Append("cut off")),
@@ -469,7 +469,7 @@ fn explains_backlog_by_consumer_crash() {
 fn explains_reordering_by_leader_crash() {
     let explanation = explain(
         r#"nodes: 6, protocol: InSyncReplicas(brokers: 3, partitions: 1, session: "200ms", lag_max: "400ms", retry: "100ms"),
-        network: (latency: Uniform("1ms", "5ms")),
+        network: (latency: Uniform(min: "1ms", max: "5ms")),
         faults: [Crash(node: 1, at: "400ms")],
         workload: [(every: "20ms", from: "100ms", count: 60, node: 5, do: Publish(key: "ann"))],
         expect: ["always key_order"], stop: (at: "2500ms", when: Never)"#,

@@ -64,7 +64,7 @@ fn run(bug: Bug, crash: Option<Fault>, requests: &[(u64, u32)]) -> (Vec<&'static
         };
         Mutant(bug)
             .over(LeaseManager::new(settings(speed)))
-            .over(AssumedLink::<_, Perfect>::new())
+            .over(AssumedLink::<_, Reliable>::new())
     });
     for (at, node) in requests {
         sim.request(

@@ -171,7 +171,7 @@ fn violations_over_stubborn_link(bug: Bug) -> Vec<&'static str> {
 fn correct_link_violates_no_property() {
     assert_eq!(violations_for_bug::<FairLoss>(Bug::None), [""; 0]);
     assert_eq!(violations_for_bug::<AuthenticFairLoss>(Bug::None), [""; 0]);
-    assert_eq!(violations_for_bug::<Perfect>(Bug::None), [""; 0]);
+    assert_eq!(violations_for_bug::<Reliable>(Bug::None), [""; 0]);
     assert_eq!(violations_for_bug::<Logged>(Bug::None), [""; 0]);
     assert_eq!(violations_for_bug::<Fifo>(Bug::None), [""; 0]);
     assert_eq!(violations_for_bug::<Authenticated>(Bug::None), [""; 0]);
@@ -198,21 +198,21 @@ fn each_mutant_is_caught_by_exactly_its_property() {
         ["no_creation"]
     );
     assert_eq!(
-        violations_for_bug::<Perfect>(Bug::DropsOne),
+        violations_for_bug::<Reliable>(Bug::DropsOne),
         ["reliable_delivery"]
     );
     assert_eq!(
-        violations_for_bug::<Perfect>(Bug::DeliversTwice),
+        violations_for_bug::<Reliable>(Bug::DeliversTwice),
         ["no_duplication"]
     );
     assert_eq!(
-        violations_for_bug::<Perfect>(Bug::FabricatesMessage),
+        violations_for_bug::<Reliable>(Bug::FabricatesMessage),
         ["no_creation"]
     );
     assert_eq!(
-        violations_for_bug::<Perfect>(Bug::Reorders),
+        violations_for_bug::<Reliable>(Bug::Reorders),
         [""; 0],
-        "a perfect link does not guarantee order"
+        "a reliable link does not guarantee order"
     );
     assert_eq!(violations_for_bug::<Fifo>(Bug::Reorders), ["fifo_delivery"]);
     assert_eq!(
@@ -255,7 +255,7 @@ impl fmt::Display for Packet {
 }
 
 impl Protocol for AckAndDropLink {
-    type Offers = Link<u8, Perfect>;
+    type Offers = Link<u8, Reliable>;
     type Needs = Net<Packet>;
     type Timer = Retransmit;
     type Disk = ();
@@ -429,7 +429,7 @@ fn only_permanent_crashes_cancel_obligations() {
         }
         match logged {
             true => run::<Logged>(node, recovers),
-            false => run::<Perfect>(node, recovers),
+            false => run::<Reliable>(node, recovers),
         }
     };
     for node in [0, 1] {
@@ -442,7 +442,7 @@ fn only_permanent_crashes_cancel_obligations() {
 
 #[test]
 fn reliable_delivery_counts_identical_messages_and_checks_deadline() {
-    let mut harness = Harness::<Perfect>::for_property("reliable_delivery");
+    let mut harness = Harness::<Reliable>::for_property("reliable_delivery");
     harness.send(1, 7).send(2, 7).deliver(3, 7);
     assert_eq!(
         (harness.result_at(5, false), harness.result_at(12, false)),
@@ -454,7 +454,7 @@ fn reliable_delivery_counts_identical_messages_and_checks_deadline() {
         "the run is quiescent, so the message can no longer arrive"
     );
     assert_eq!(harness.deliver(12, 7).result_at(50, true), "held");
-    let mut harness = Harness::<Perfect>::for_property("reliable_delivery");
+    let mut harness = Harness::<Reliable>::for_property("reliable_delivery");
     assert_eq!(
         harness.send(1, 7).deliver(12, 7).result_at(50, true),
         "violated",
@@ -603,7 +603,7 @@ fn every_guaranteed_property_has_a_checker() {
     assert_checkers_exist::<FairLoss>();
     assert_checkers_exist::<AuthenticFairLoss>();
     assert_checkers_exist::<Stubborn>();
-    assert_checkers_exist::<Perfect>();
+    assert_checkers_exist::<Reliable>();
     assert_checkers_exist::<Logged>();
     assert_checkers_exist::<Fifo>();
     assert_checkers_exist::<Authenticated>();

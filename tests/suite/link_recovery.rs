@@ -216,7 +216,7 @@ fn violations_per_crash_point<Q: Guarantees>(config: LinkConfig) -> Vec<Vec<&'st
     violations
 }
 
-/// The logged perfect link properties (LPL1 to LPL3) hold for every crash point.
+/// The logged reliable link properties (LPL1 to LPL3) hold for every crash point.
 #[test]
 fn a_logged_link_survives_a_crash_after_any_effect() {
     for violations in violations_per_crash_point::<Logged>(LinkConfig::Logged(CONFIG)) {
@@ -226,8 +226,8 @@ fn a_logged_link_survives_a_crash_after_any_effect() {
 
 /// A link with volatile state redelivers unacknowledged messages. All other properties hold.
 #[test]
-fn a_perfect_link_may_deliver_twice_across_a_recovery() {
-    let violations = violations_per_crash_point::<Perfect>(LinkConfig::Perfect(CONFIG));
+fn a_reliable_link_may_deliver_twice_across_a_recovery() {
+    let violations = violations_per_crash_point::<Reliable>(LinkConfig::Reliable(CONFIG));
     assert!(violations.contains(&vec!["no_duplication"]));
     let allowed: [&[&str]; 2] = [&[], &["no_duplication"]];
     assert!(violations.iter().all(|names| allowed.contains(&&names[..])));

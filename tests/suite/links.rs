@@ -4,7 +4,7 @@ use protocols::link::property::{Guarantees, checker};
 use protocols::link::tcp::TcpSettings;
 use protocols::link::{
     AnyLink, CongestionControl, DEFAULT_MAX_BACKLOG, EliminateDuplicates, Keyring, LinkConfig,
-    PerfectLink, RetransmissionConfig, RetransmitUntil, Rto, StubbornConfig, StubbornLink,
+    ReliableLink, RetransmissionConfig, RetransmitUntil, Rto, StubbornConfig, StubbornLink,
 };
 use sim_core::kernel::overlay::Overlay;
 use sim_core::kernel::prelude::*;
@@ -47,7 +47,7 @@ fn reordering_delay() -> Sampler {
 
 /// At any loss and duplication rate, each message is delivered once, the link becomes quiescent, and the receiver's
 /// state is limited to one window of sequence numbers.
-fn a_perfect_link_delivers_each_message_once(messages: u64) {
+fn a_reliable_link_delivers_each_message_once(messages: u64) {
     for (loss, duplicate) in [0, 10, 30, 50]
         .into_iter()
         .flat_map(|loss| [(loss, 0), (loss, 10)])
@@ -60,11 +60,11 @@ fn a_perfect_link_delivers_each_message_once(messages: u64) {
         // All messages are sent within 10 s. A link that treated every loss as a reason to back off would take minutes
         // at 50% loss and exceed this limit.
         setup.limits.max_time = SimDuration::from_secs(60);
-        let mut sim = Sim::new(setup, |_| PerfectLink::<u64>::new(RELIABLE));
+        let mut sim = Sim::new(setup, |_| ReliableLink::<u64>::new(RELIABLE));
         let to = Group::One(NodeId(1));
         sim.add_job(periodic_sends(1, to, MS, messages));
         for name in ["reliable_delivery", "no_duplication"] {
-            let property = checker::<u64, Perfect>(name, &Overlay::complete(2));
+            let property = checker::<u64, Reliable>(name, &Overlay::complete(2));
             sim.watch(
                 property.expect("the link property should have a checker"),
                 SimDuration::from_secs(60),
@@ -93,11 +93,11 @@ fn a_perfect_link_delivers_each_message_once(messages: u64) {
     }
 }
 
-in_both_tiers!(a_perfect_link_delivers_each_message_once, 1_500, 10_000);
+in_both_tiers!(a_reliable_link_delivers_each_message_once, 1_500, 10_000);
 
 /// The CGR construction: a stubborn link retransmits forever, and the layer above delivers each message once.
 #[test]
-fn eliminating_duplicates_makes_a_stubborn_link_perfect() {
+fn eliminating_duplicates_makes_a_stubborn_link_reliable() {
     let mut setup = Setup::new(2, 3);
     setup.network.default_channel.loss = percent(30).into();
     setup.network.default_channel.latency = reordering_delay();
@@ -111,8 +111,8 @@ fn eliminating_duplicates_makes_a_stubborn_link_perfect() {
         EliminateDuplicates::<u64>::new().over(StubbornLink::new(stubborn))
     });
     sim.add_job(periodic_sends(1, Group::One(NodeId(1)), MS, 50));
-    for info in Perfect::GUARANTEED {
-        let property = checker::<u64, Perfect>(info.name, &Overlay::complete(2));
+    for info in Reliable::GUARANTEED {
+        let property = checker::<u64, Reliable>(info.name, &Overlay::complete(2));
         sim.watch(
             property.expect("every guaranteed property should have a checker"),
             SimDuration::from_secs(5),
@@ -189,12 +189,12 @@ fn every_link_meets_its_guarantee() {
     assert_guarantee::<Fifo>(LinkConfig::Fifo(RELIABLE), 0);
     assert_guarantee::<Stubborn>(stubborn(RetransmitUntil::Forever), 20);
     assert_guarantee::<FairLoss>(stubborn(RetransmitUntil::Acked), 20);
-    assert_guarantee::<Perfect>(LinkConfig::Perfect(RELIABLE), 20);
+    assert_guarantee::<Reliable>(LinkConfig::Reliable(RELIABLE), 20);
     let adaptive = RetransmissionConfig {
         congestion_control: CongestionControl::Aimd,
         ..RELIABLE
     };
-    assert_guarantee::<Perfect>(LinkConfig::Perfect(adaptive), 20);
+    assert_guarantee::<Reliable>(LinkConfig::Reliable(adaptive), 20);
     assert_guarantee::<Logged>(LinkConfig::Logged(RELIABLE), 20);
     assert_guarantee::<Fifo>(LinkConfig::Fifo(RELIABLE), 20);
     assert_guarantee::<Fifo>(LinkConfig::Tcp(TcpSettings::DEFAULT), 5);
@@ -218,7 +218,7 @@ fn transmission_and_ack_counts_match_theory() {
                     rto: Rto::Fixed(SimDuration::from_millis(3)),
                     ..RELIABLE
                 };
-                let mut sim = Sim::new(setup, |_| PerfectLink::<u64>::new(config));
+                let mut sim = Sim::new(setup, |_| ReliableLink::<u64>::new(config));
                 // Messages are 300 ms apart, which leaves time for a hundred attempts. In practice, only one message
                 // is ever in flight.
                 let to = Group::One(NodeId(1));
@@ -263,12 +263,12 @@ fn stubborn_link_redelivers_in_every_period() {
         max_messages: 1,
     });
     let mut sim = Sim::new(setup, |me| {
-        AnyLink::<u64, Perfect>::new(config, Keyring::from_seed(1, me))
+        AnyLink::<u64, Reliable>::new(config, Keyring::from_seed(1, me))
     });
     let to = Group::One(NodeId(1));
     sim.request(MS, NodeId(0), Transmit { to, msg: 7 });
-    for info in Perfect::GUARANTEED {
-        let property = checker::<u64, Perfect>(info.name, &Overlay::complete(2));
+    for info in Reliable::GUARANTEED {
+        let property = checker::<u64, Reliable>(info.name, &Overlay::complete(2));
         sim.watch(
             property.expect("every guaranteed property should have a checker"),
             SimDuration::from_secs(1),
@@ -279,7 +279,7 @@ fn stubborn_link_redelivers_in_every_period() {
     let violations = |(info, verdict): (&PropertyInfo, PropertyVerdict)| {
         matches!(verdict.result, CheckResult::Violated(_)).then_some(info.name)
     };
-    let results = Perfect::GUARANTEED.iter().zip(outcome.verdicts);
+    let results = Reliable::GUARANTEED.iter().zip(outcome.verdicts);
     let violations: Vec<_> = results.filter_map(violations).collect();
     assert_eq!(violations, ["no_duplication"]);
 }

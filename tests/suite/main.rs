@@ -20,7 +20,7 @@ macro_rules! in_both_tiers {
 
 mod brokers;
 mod byzantine;
-mod byzantine_broadcast;
+mod byzantine_multicast;
 mod cases;
 mod chaos;
 mod clocks;

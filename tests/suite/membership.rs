@@ -46,17 +46,17 @@ fn run_with_late_joiner(fields: &str) -> Vec<(AssertionStatus, String)> {
 
 #[test]
 fn joining_node_is_exempt_from_earlier_requests() {
-    let broadcast_results = run_with_late_joiner(
+    let multicast_results = run_with_late_joiner(
         r#"protocol: BestEffortMulticast, links: Reliable,
         workload: [(at: "1ms", node: 0, do: Multicast("hello"))],
         expect: ["eventually agreement within 100ms", "eventually validity within 100ms"]"#,
     );
     let held = "2 of 2 correct nodes delivered \"hello\"; 1 joined later";
     let held = (AssertionStatus::Held, held.to_owned());
-    assert_eq!(broadcast_results, [held.clone(), held]);
+    assert_eq!(multicast_results, [held.clone(), held]);
     for (fields, status) in [
         (
-            r#"protocol: PerfectLink, links: Reliable, workload: [(at: "1ms", node: 0, do: Send(2, "hello"))],
+            r#"protocol: ReliableLink, links: Reliable, workload: [(at: "1ms", node: 0, do: Send(2, "hello"))],
             expect: ["eventually reliable_delivery within 100ms"]"#,
             AssertionStatus::NotExercised,
         ),
@@ -77,7 +77,7 @@ fn joining_node_is_exempt_from_earlier_requests() {
 }
 
 /// Node 1 misses its deadline. This is still a violation, even though the late joiner delivers later, at 11 s. The
-/// joiner itself must deliver the messages that are broadcast after it joins.
+/// joiner itself must deliver the messages that are multicast after it joins.
 #[test]
 fn members_keep_their_obligations() {
     let slow = run_with_late_joiner(
@@ -104,7 +104,7 @@ fn node_fraction_applies_only_to_per_node_properties() {
     let with_assertion = |assertion: &str| {
         scenario(&format!(
             r#"nodes: 10, protocol: BestEffortMulticast, links: Weaker(FairLoss),
-            network: (between: [(from: All, to: 3, latency: Uniform("1ms", "100ms"))]),
+            network: (between: [(from: All, to: 3, latency: Uniform(min: "1ms", max: "100ms"))]),
             workload: [(every: "10ms", count: 20, node: 0, do: Multicast("hello"))], expect: ["{assertion}"]"#
         ))
     };
@@ -138,7 +138,7 @@ fn report_names_exempt_nodes() {
     assert_eq!(results, [(AssertionStatus::Held, description.to_owned())]);
 }
 
-/// Node 2 crashes at 1 s for 3 s, and churn stops at 2 s. After restarting, node 2 must deliver the earlier broadcasts.
+/// Node 2 crashes at 1 s for 3 s, and churn stops at 2 s. After restarting, node 2 must deliver the earlier multicasts.
 #[test]
 fn last_churn_restart_counts_as_repair() {
     let churn = |until: &str| {

@@ -110,7 +110,7 @@ fn emitted_events_must_not_form_a_cycle() {
 /// The first broker reports that a message moved to another queue, and crashes before its mirror learns of the move.
 #[test]
 fn mirror_reports_message_locations() {
-    let text = r#"Scenario(name: "letters", nodes: 6, network: (latency: Uniform("1ms", "5ms")),
+    let text = r#"Scenario(name: "letters", nodes: 6, network: (latency: Uniform(min: "1ms", max: "5ms")),
         protocol: Queue(
             queues: [(name: "jobs", consumers: 2, dead_letters: "later"), (name: "later")],
             attempts: 1, failure: 0.5, durability: AtReplica, prefetch: 2, visibility: "500ms", processing: Fixed("5ms"), retry: "100ms",

@@ -3,9 +3,9 @@
 mod atomic_commit;
 mod consensus;
 
-use protocols::broadcast::property::{Guarantees, checker};
-use protocols::broadcast::{Basic, Broadcast, Deliver, Eager, Multicast, Originator, Reliable};
 use protocols::link::AssumedLink;
+use protocols::multicast::property::{Guarantees, checker};
+use protocols::multicast::{Basic, Deliver, Eager, Multicast, MulticastPort, Originator, Reliable};
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::property::{
     CheckResult, Moment, Observation, Property, Quiescence, RunEnd, Violation,
@@ -17,7 +17,7 @@ use sim_core::sim::{Fault, Setup, Sim, Trigger};
 enum Bug {
     None,
     /// Drops the first multicast.
-    DropsBroadcast,
+    DropsMulticast,
     /// Node 2 drops the first delivery from another node.
     DropsDelivery,
     /// Node 1 delivers everything twice.
@@ -37,15 +37,15 @@ struct Mutant {
 }
 
 impl Protocol for Mutant {
-    type Offers = Multicast<u8, Reliable>;
-    type Needs = Multicast<u8, Reliable>;
+    type Offers = MulticastPort<u8, Reliable>;
+    type Needs = MulticastPort<u8, Reliable>;
     type Timer = char;
     type Disk = ();
 
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match event {
             Event::Boot(_) => (),
-            Event::Request(_) if self.bug == Bug::DropsBroadcast && !self.done => self.done = true,
+            Event::Request(_) if self.bug == Bug::DropsMulticast && !self.done => self.done = true,
             Event::Request(request) => {
                 if self.bug == Bug::NeverQuiesces {
                     fx.arm('x', SimDuration::from_millis(1));
@@ -124,7 +124,7 @@ fn violations_for_bug(bug: Bug) -> Vec<&'static str> {
     violated_properties(None, byzantine, |_| {
         Mutant { bug, done: false }
             .over(Eager::new(Originator::Immediate, None))
-            .over(Basic::<_, Perfect>::new())
+            .over(Basic::<_, Reliable>::new())
             .over(AssumedLink::new())
     })
 }
@@ -136,7 +136,7 @@ fn violated_properties<P>(
     program: impl Fn(NodeId) -> P,
 ) -> Vec<&'static str>
 where
-    P: Node<Offers = Multicast<u8, Reliable>>,
+    P: Node<Offers = MulticastPort<u8, Reliable>>,
 {
     let mut setup = Setup::new(4, 1);
     setup.limits.max_time = SimDuration::from_secs(2);
@@ -144,7 +144,7 @@ where
     setup.faults.extend(crash);
     let mut sim = Sim::new(setup, program);
     for (at, payload) in [(1, 7), (500, 8)] {
-        sim.request(SimDuration::from_millis(at), NodeId(0), Broadcast(payload));
+        sim.request(SimDuration::from_millis(at), NodeId(0), Multicast(payload));
     }
     let second = SimDuration::from_secs(1);
     for name in PROPERTIES {
@@ -174,7 +174,7 @@ fn correct_layer_violates_no_property() {
 
 #[test]
 fn each_mutant_is_caught_by_exactly_its_property() {
-    assert_eq!(violations_for_bug(Bug::DropsBroadcast), ["validity"]);
+    assert_eq!(violations_for_bug(Bug::DropsMulticast), ["validity"]);
     assert_eq!(violations_for_bug(Bug::DeliversTwice), ["no_duplication"]);
     assert_eq!(violations_for_bug(Bug::FabricatesMessage), ["no_creation"]);
     assert_eq!(
@@ -189,14 +189,14 @@ fn each_mutant_is_caught_by_exactly_its_property() {
     );
 }
 
-/// Unmodified eager broadcast violates uniform agreement if the sender delivers immediately and crashes before sending.
+/// Unmodified eager multicast violates uniform agreement if the sender delivers immediately and crashes before sending.
 /// Only the faulty process has then delivered, so regular agreement still holds.
 #[test]
 fn delivery_by_crashed_process_violates_only_uniform_agreement() {
     let crash = Fault::crash(0, NodeId(0), Trigger::AfterSends(NodeId(0), 0));
     let program = |_| {
         Eager::new(Originator::Immediate, None)
-            .over(Basic::<_, Perfect>::new())
+            .over(Basic::<_, Reliable>::new())
             .over(AssumedLink::new())
     };
     assert_eq!(
@@ -220,12 +220,12 @@ fn every_guaranteed_property_has_a_checker() {
         }
     }
     assert_checkers_exist::<Reliable>();
-    assert_checkers_exist::<protocols::broadcast::BestEffort>();
-    assert_checkers_exist::<protocols::broadcast::Uniform>();
-    assert_checkers_exist::<protocols::broadcast::Probabilistic>();
-    assert_checkers_exist::<protocols::broadcast::FifoOrder>();
-    assert_checkers_exist::<protocols::broadcast::CausalOrder>();
-    assert_checkers_exist::<protocols::broadcast::TotalOrder>();
-    assert_checkers_exist::<protocols::broadcast::Consistent>();
-    assert_checkers_exist::<protocols::broadcast::ByzantineReliable>();
+    assert_checkers_exist::<protocols::multicast::BestEffort>();
+    assert_checkers_exist::<protocols::multicast::Uniform>();
+    assert_checkers_exist::<protocols::multicast::Probabilistic>();
+    assert_checkers_exist::<protocols::multicast::FifoOrder>();
+    assert_checkers_exist::<protocols::multicast::CausalOrder>();
+    assert_checkers_exist::<protocols::multicast::TotalOrder>();
+    assert_checkers_exist::<protocols::multicast::Consistent>();
+    assert_checkers_exist::<protocols::multicast::ByzantineReliable>();
 }

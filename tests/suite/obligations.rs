@@ -1,14 +1,14 @@
 //! Liveness obligations: met in time, met late, or still pending when the run ends.
 
-use protocols::broadcast::property::{Guarantees, checker};
-use protocols::broadcast::{BestEffort, Broadcast, Deliver, Multicast, Reliable};
+use protocols::multicast::property::{Guarantees, checker};
+use protocols::multicast::{BestEffort, Deliver, Multicast, MulticastPort, Reliable};
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::property::{
     CheckResult, Disruptions, Moment, Observation, Property, Quiescence, RunEnd,
 };
 use sim_core::kernel::time::{SimDuration, SimTime};
 
-type Port<G> = Multicast<u8, G>;
+type Port<G> = MulticastPort<u8, G>;
 
 /// Feeds observations to a checker, with times in milliseconds.
 struct Harness<G: Guarantees> {
@@ -40,8 +40,8 @@ impl<G: Guarantees> Harness<G> {
         self
     }
 
-    fn broadcast(&mut self, at: u64, node: u32) -> &mut Self {
-        self.observe(at, &Observation::Requested(NodeId(node), &Broadcast(7)))
+    fn multicast(&mut self, at: u64, node: u32) -> &mut Self {
+        self.observe(at, &Observation::Requested(NodeId(node), &Multicast(7)))
     }
 
     fn deliver(&mut self, at: u64, node: u32, origin: u32) -> &mut Self {
@@ -109,21 +109,21 @@ impl<G: Guarantees> Harness<G> {
 fn validity_scope_depends_on_guarantee() {
     assert_eq!(
         Harness::<Reliable>::for_property("validity")
-            .broadcast(1, 0)
+            .multicast(1, 0)
             .deliver(2, 0, 0)
             .result_at(50, true, true),
         "held"
     );
     assert_eq!(
         Harness::<BestEffort>::for_property("validity")
-            .broadcast(1, 0)
+            .multicast(1, 0)
             .deliver(2, 0, 0)
             .result_at(50, true, true),
         "violated"
     );
     let mut late_elsewhere = Harness::<Reliable>::for_property("validity");
     late_elsewhere
-        .broadcast(1, 0)
+        .multicast(1, 0)
         .deliver(2, 0, 0)
         .deliver(40, 1, 0);
     assert_eq!(
@@ -134,14 +134,14 @@ fn validity_scope_depends_on_guarantee() {
     let mut late_at_sender = Harness::<Reliable>::for_property("validity");
     assert_eq!(
         late_at_sender
-            .broadcast(1, 0)
+            .multicast(1, 0)
             .deliver(12, 0, 0)
             .result_at(50, true, true),
         "violated"
     );
     assert_eq!(
         Harness::<Reliable>::for_property("validity")
-            .broadcast(1, 0)
+            .multicast(1, 0)
             .crash(2, 0)
             .result_at(50, true, true),
         "not exercised"
@@ -153,7 +153,7 @@ fn validity_scope_depends_on_guarantee() {
 fn obligation_is_checked_against_deadline() {
     let agreement = |delivery_times: &[u64]| {
         let mut harness = Harness::<Reliable>::for_property("agreement");
-        harness.broadcast(1, 0).deliver(2, 0, 0).deliver(3, 1, 0);
+        harness.multicast(1, 0).deliver(2, 0, 0).deliver(3, 1, 0);
         for at in delivery_times {
             harness.deliver(*at, 2, 0);
         }
@@ -206,7 +206,7 @@ fn crashed_process_matters_only_for_uniform_agreement() {
         let mut harness = Harness::<Reliable>::for_property(name);
         assert_eq!(
             harness
-                .broadcast(1, 0)
+                .multicast(1, 0)
                 .deliver(2, 0, 0)
                 .crash(3, 0)
                 .result_at(50, true, true),
@@ -215,7 +215,7 @@ fn crashed_process_matters_only_for_uniform_agreement() {
         );
         let mut harness = Harness::<Reliable>::for_property(name);
         harness
-            .broadcast(1, 0)
+            .multicast(1, 0)
             .deliver(2, 0, 0)
             .deliver(3, 1, 0)
             .crash(4, 2);
@@ -233,7 +233,7 @@ fn crashed_process_matters_only_for_uniform_agreement() {
 fn a_process_that_recovers_is_correct_again() {
     let mut recovered_receiver = Harness::<Reliable>::for_property("agreement");
     recovered_receiver
-        .broadcast(1, 0)
+        .multicast(1, 0)
         .crash(2, 2)
         .deliver(3, 0, 0);
     recovered_receiver.deliver(3, 1, 0).recover(4, 2);
@@ -250,7 +250,7 @@ fn a_process_that_recovers_is_correct_again() {
     );
     let mut recovered_deliverer = Harness::<Reliable>::for_property("agreement");
     recovered_deliverer
-        .broadcast(1, 0)
+        .multicast(1, 0)
         .deliver(2, 0, 0)
         .crash(3, 0);
     assert_eq!(
@@ -262,7 +262,7 @@ fn a_process_that_recovers_is_correct_again() {
         "violated"
     );
     let mut recovered_sender = Harness::<Reliable>::for_property("validity");
-    recovered_sender.broadcast(1, 0).crash(2, 0).recover(3, 0);
+    recovered_sender.multicast(1, 0).crash(2, 0).recover(3, 0);
     assert_eq!(recovered_sender.result_at(50, true, true), "violated");
 }
 
@@ -272,13 +272,13 @@ fn byzantine_process_has_and_creates_no_obligations() {
     for name in ["agreement", "uniform_agreement"] {
         let mut harness = Harness::<Reliable>::for_property(name);
         harness
-            .broadcast(1, 0)
+            .multicast(1, 0)
             .deliver(2, 0, 0)
             .become_byzantine(3, 0)
             .recover(4, 0);
         assert_eq!(harness.result_at(50, true, true), "not exercised", "{name}");
         let mut harness = Harness::<Reliable>::for_property(name);
-        harness.broadcast(1, 0).deliver(2, 0, 0).deliver(3, 1, 0);
+        harness.multicast(1, 0).deliver(2, 0, 0).deliver(3, 1, 0);
         assert_eq!(
             harness.become_byzantine(4, 2).result_at(50, true, true),
             "held",
@@ -286,7 +286,7 @@ fn byzantine_process_has_and_creates_no_obligations() {
         );
     }
     let mut validity = Harness::<BestEffort>::for_property("validity");
-    validity.broadcast(1, 0).become_byzantine(2, 0);
+    validity.multicast(1, 0).become_byzantine(2, 0);
     assert_eq!(validity.result_at(50, true, true), "not exercised");
 }
 
@@ -296,7 +296,7 @@ fn log_replay_is_not_duplicate_delivery() {
     let recovered = || {
         let mut harness = Harness::<Reliable>::for_property("no_duplication");
         harness
-            .broadcast(1, 0)
+            .multicast(1, 0)
             .deliver(2, 1, 0)
             .crash(3, 1)
             .recover(5, 1);
@@ -315,7 +315,7 @@ fn log_replay_is_not_duplicate_delivery() {
         "a delivery after the instant of recovery is a duplicate"
     );
     let mut first = recovered();
-    first.broadcast(5, 2);
+    first.multicast(5, 2);
     assert!(
         !first.delivery_violates(5, 1, 2, 7),
         "the log may contain a message that was not delivered before the crash"
@@ -332,7 +332,7 @@ fn no_creation_exempts_byzantine_process() {
     let mut harness = Harness::<Reliable>::for_property("no_creation");
     assert!(
         !harness
-            .broadcast(1, 0)
+            .multicast(1, 0)
             .become_byzantine(1, 2)
             .delivery_violates(2, 1, 0, 7)
     );
@@ -351,35 +351,35 @@ fn no_creation_exempts_byzantine_process() {
 }
 
 /// BCB4: the number of distinct payloads delivered from a sender, across all processes, must not exceed the number of
-/// broadcasts by that sender.
+/// multicasts by that sender.
 #[test]
-fn consistency_counts_payloads_and_broadcasts() {
+fn consistency_counts_payloads_and_multicasts() {
     let harness = || Harness::<Reliable>::for_property("consistency");
     let mut equivocation = harness();
-    equivocation.become_byzantine(1, 0).broadcast(1, 0);
+    equivocation.become_byzantine(1, 0).multicast(1, 0);
     assert!(
         !equivocation.delivery_violates(2, 1, 0, 7) && !equivocation.delivery_violates(2, 2, 0, 7)
     );
     assert!(
         equivocation.delivery_violates(3, 2, 0, 8),
-        "one broadcast cannot have two payloads"
+        "one multicast cannot have two payloads"
     );
-    let mut two_broadcasts = harness();
-    two_broadcasts.broadcast(1, 0).broadcast(1, 0);
+    let mut two_multicasts = harness();
+    two_multicasts.multicast(1, 0).multicast(1, 0);
     assert!(
-        !two_broadcasts.delivery_violates(2, 1, 0, 7)
-            && !two_broadcasts.delivery_violates(2, 2, 0, 8)
+        !two_multicasts.delivery_violates(2, 1, 0, 7)
+            && !two_multicasts.delivery_violates(2, 2, 0, 8)
     );
     assert!(
-        two_broadcasts.delivery_violates(2, 1, 0, 9),
-        "two broadcasts cannot have three payloads"
+        two_multicasts.delivery_violates(2, 1, 0, 9),
+        "two multicasts cannot have three payloads"
     );
     let mut origins = harness();
     assert!(!origins.delivery_violates(2, 1, 0, 7) && !origins.delivery_violates(2, 1, 2, 8));
     let mut sender_delivery = harness();
     assert!(
         !sender_delivery
-            .broadcast(1, 0)
+            .multicast(1, 0)
             .delivery_violates(1, 0, 0, 7)
     );
     assert!(
@@ -389,18 +389,18 @@ fn consistency_counts_payloads_and_broadcasts() {
         "deliveries by a Byzantine process are ignored"
     );
     let mut crashed = harness();
-    assert!(!crashed.broadcast(1, 0).delivery_violates(2, 1, 0, 7));
+    assert!(!crashed.multicast(1, 0).delivery_violates(2, 1, 0, 7));
     assert!(
         crashed.crash(3, 1).delivery_violates(4, 2, 0, 8),
         "a delivery counts even if the process crashes later"
     );
 }
 
-/// Identical messages are counted: each of two broadcasts is delivered once.
+/// Identical messages are counted: each of two multicasts is delivered once.
 #[test]
 fn identical_messages_are_counted() {
     let mut harness = Harness::<Reliable>::for_property("agreement");
-    harness.broadcast(1, 0).broadcast(2, 0);
+    harness.multicast(1, 0).multicast(2, 0);
     for node in 0..3 {
         harness.deliver(3, node, 0);
     }

@@ -1,15 +1,15 @@
 //! Tests ordered multicast. Each mutant violates its property, and each ordering holds for any delays. If the ordering
 //! layer is removed, the ordering is violated at the expected rate.
 
-use protocols::broadcast::order::{
+use protocols::link::{AssumedLink, IdentityLink};
+use protocols::multicast::order::{
     CausalPast, CausalWaiting, FifoBySequence, FixedSequencer, Isis, LamportOrder, SequencerVariant,
 };
-use protocols::broadcast::property::{Guarantees, checker};
-use protocols::broadcast::{
-    AnyMulticast, Basic, BestEffort, Broadcast, CausalOrder, Deliver, FifoOrder, Multicast,
-    MulticastKind, Reliable, TotalOrder,
+use protocols::multicast::property::{Guarantees, checker};
+use protocols::multicast::{
+    AnyMulticast, Basic, BestEffort, CausalOrder, Deliver, FifoOrder, Multicast, MulticastKind,
+    MulticastPort, Reliable, TotalOrder,
 };
-use protocols::link::{AssumedLink, IdentityLink};
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use sim_core::kernel::prelude::*;
@@ -21,20 +21,20 @@ const ORDERS: [&str; 3] = ["fifo_order", "causal_order", "total_order"];
 
 const MS: SimDuration = SimDuration::from_millis(1);
 
-/// Returns the orderings that a run violates. `broadcasts` lists the time, sender and payload of each broadcast.
+/// Returns the orderings that a run violates. `multicasts` lists the time, sender and payload of each multicast.
 fn violated_orderings<P, G>(
     setup: Setup,
-    broadcasts: &[(SimDuration, u32, u32)],
+    multicasts: &[(SimDuration, u32, u32)],
     program: impl Fn(NodeId) -> P,
 ) -> Vec<&'static str>
 where
-    P: Node<Offers = Multicast<u32, G>>,
+    P: Node<Offers = MulticastPort<u32, G>>,
     G: Guarantees,
 {
     let nodes = setup.network.overlay.nodes();
     let mut sim = Sim::new(setup, program);
-    for (at, node, payload) in broadcasts {
-        sim.request(*at, NodeId(*node), Broadcast(*payload));
+    for (at, node, payload) in multicasts {
+        sim.request(*at, NodeId(*node), Multicast(*payload));
     }
     for name in ORDERS {
         let property =
@@ -68,15 +68,15 @@ struct Mutant {
 }
 
 impl Protocol for Mutant {
-    type Offers = Multicast<u32, TotalOrder>;
-    type Needs = Multicast<u32, TotalOrder>;
+    type Offers = MulticastPort<u32, TotalOrder>;
+    type Needs = MulticastPort<u32, TotalOrder>;
     type Timer = Never;
     type Disk = ();
 
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match event {
             Event::Boot(_) => (),
-            Event::Request(broadcast) => fx.request(broadcast),
+            Event::Request(multicast) => fx.request(multicast),
             Event::Indication(delivery) => match (self.bug, delivery.payload) {
                 (Bug::SwapsDifferentSenders, 1) if fx.me() == NodeId(2) => {
                     self.held = Some(delivery)
@@ -103,7 +103,7 @@ fn violations_for_bug(bug: Bug) -> Vec<&'static str> {
     setup.network.default_channel.latency = Delay::Fixed(MS)
         .sampler()
         .expect("the delay distribution should be valid");
-    let broadcasts = [
+    let multicasts = [
         (1, 0, 1),
         (1, 1, 2),
         (100, 0, 3),
@@ -111,9 +111,9 @@ fn violations_for_bug(bug: Bug) -> Vec<&'static str> {
         (200, 0, 5),
         (300, 1, 6),
     ];
-    let broadcasts =
-        broadcasts.map(|(at, node, payload)| (SimDuration::from_millis(at), node, payload));
-    violated_orderings(setup, &broadcasts, |_| {
+    let multicasts =
+        multicasts.map(|(at, node, payload)| (SimDuration::from_millis(at), node, payload));
+    violated_orderings(setup, &multicasts, |_| {
         Mutant { bug, held: None }.over(sequencer(SequencerVariant::Ub))
     })
 }
@@ -138,7 +138,7 @@ const NODES: u32 = 4;
 /// Returns the orderings violated when every node multicasts ten times at random and delays vary by a factor of ten.
 fn run_random_workload<P, G>(seed: u64, fifo: bool, program: impl Fn() -> P) -> Vec<&'static str>
 where
-    P: Node<Offers = Multicast<u32, G>>,
+    P: Node<Offers = MulticastPort<u32, G>>,
     G: Guarantees,
 {
     let latency = Delay::Uniform {
@@ -151,58 +151,60 @@ where
         .expect("the delay distribution should be valid");
     setup.network.default_channel.fifo = fifo;
     let mut rng = ChaCha8Rng::seed_from_u64(seed);
-    let mut broadcasts = Vec::new();
+    let mut multicasts = Vec::new();
     for node in 0..NODES {
         for payload in 0..10 {
             let at = SimDuration::from_micros(rng.random_range(0..100_000));
-            broadcasts.push((at, node, payload));
+            multicasts.push((at, node, payload));
         }
     }
-    broadcasts.sort();
+    multicasts.sort();
     // Payloads are numbered in send order, which makes them unique.
-    for (payload, broadcast) in (0..).zip(&mut broadcasts) {
-        broadcast.2 = payload;
+    for (payload, multicast) in (0..).zip(&mut multicasts) {
+        multicast.2 = payload;
     }
-    violated_orderings(setup, &broadcasts, |_| program())
+    violated_orderings(setup, &multicasts, |_| program())
 }
 
-fn basic() -> impl Node<Offers = Multicast<u32, BestEffort>> {
-    Basic::<u32, Perfect>::new().over(AssumedLink::new())
+fn basic() -> impl Node<Offers = MulticastPort<u32, BestEffort>> {
+    Basic::<u32, Reliable>::new().over(AssumedLink::new())
 }
 
-fn fifo(underlying: MulticastKind) -> impl Node<Offers = Multicast<u32, FifoOrder>> {
+fn fifo(underlying: MulticastKind) -> impl Node<Offers = MulticastPort<u32, FifoOrder>> {
     FifoBySequence::<u32, Reliable>::new()
         .over(AnyMulticast::new(underlying))
         .over(AssumedLink::new())
 }
 
-fn causal_waiting(underlying: MulticastKind) -> impl Node<Offers = Multicast<u32, CausalOrder>> {
+fn causal_waiting(
+    underlying: MulticastKind,
+) -> impl Node<Offers = MulticastPort<u32, CausalOrder>> {
     CausalWaiting::<u32, Reliable>::new()
         .over(AnyMulticast::new(underlying))
         .over(AssumedLink::new())
 }
 
-fn causal_past(underlying: MulticastKind) -> impl Node<Offers = Multicast<u32, CausalOrder>> {
+fn causal_past(underlying: MulticastKind) -> impl Node<Offers = MulticastPort<u32, CausalOrder>> {
     CausalPast::<u32, Reliable>::new()
         .over(AnyMulticast::new(underlying))
         .over(AssumedLink::new())
 }
 
-fn sequencer(variant: SequencerVariant) -> impl Node<Offers = Multicast<u32, TotalOrder>> {
+fn sequencer(variant: SequencerVariant) -> impl Node<Offers = MulticastPort<u32, TotalOrder>> {
     let below = IdentityLink::new().beside(AnyMulticast::new(MulticastKind::BestEffort));
     FixedSequencer::<u32, BestEffort>::new(variant, NodeId(0))
         .over(below)
         .over(AssumedLink::new())
 }
 
-fn isis() -> impl Node<Offers = Multicast<u32, TotalOrder>> {
+fn isis() -> impl Node<Offers = MulticastPort<u32, TotalOrder>> {
     let below = IdentityLink::new().beside(AnyMulticast::new(MulticastKind::BestEffort));
     Isis::<u32, BestEffort>::new()
         .over(below)
         .over(AssumedLink::new())
 }
 
-fn lamport() -> impl Node<Offers = Multicast<u32, TotalOrder>> {
+fn lamport() -> impl Node<Offers = MulticastPort<u32, TotalOrder>> {
     LamportOrder::<u32>::new().over(AssumedLink::new())
 }
 

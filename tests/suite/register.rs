@@ -70,7 +70,7 @@ fn violated_properties(
     let mut sim = Sim::new(Setup::new(3, 1), |_| {
         Mutant { bug, writes: 0 }
             .over(LastWriterWins::new(timestamp_kind))
-            .over(AssumedLink::<_, Perfect>::new())
+            .over(AssumedLink::<_, Reliable>::new())
     });
     for (time, node, value) in writes {
         let write = RegisterOperation::Write(*value);

@@ -303,7 +303,7 @@ fn unreliable_network_scenario(seed: u64, protocol: &str, faults: &str) -> Strin
     let (loss, duplicate) = (rng.random_range(0..=40), rng.random_range(0..=40));
     let latency = match rng.random_range(0..3) {
         0 => "Fixed(\"10ms\")",
-        1 => "Uniform(\"1ms\", \"60ms\")",
+        1 => "Uniform(min: \"1ms\", max: \"60ms\")",
         _ => "Exponential(mean: \"15ms\", max: \"500ms\")",
     };
     format!(
@@ -356,7 +356,7 @@ fn random_faults(seed: u64) -> String {
         let (start_ms, duration_ms) = (rng.random_range(0..400), rng.random_range(1..=1_000));
         write!(
             text,
-            "Partition(groups: [[0, 1], [2, 3]], at: \"{start_ms}ms\", heal: \"{}ms\"), ",
+            "Partition(groups: [[0, 1], [2, 3]], at: \"{start_ms}ms\", until: \"{}ms\"), ",
             start_ms + duration_ms
         )
         .expect("writing to a String cannot fail");

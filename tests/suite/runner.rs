@@ -2,7 +2,7 @@
 
 use std::sync::atomic::{AtomicU32, Ordering};
 
-use protocols::broadcast::{BestEffort, Broadcast, Deliver, Multicast};
+use protocols::multicast::{BestEffort, Deliver, Multicast, MulticastPort};
 use scenarios::format::{Overrides, Sources, read};
 use scenarios::registry::Registry;
 use scenarios::run::{AssertionStatus, Run, RunOptions, Verdict, run};
@@ -29,7 +29,7 @@ static COUNTER: AtomicU32 = AtomicU32::new(0);
 struct Buggy(Bug);
 
 impl Protocol for Buggy {
-    type Offers = Multicast<Text, BestEffort>;
+    type Offers = MulticastPort<Text, BestEffort>;
     type Needs = Net<Text>;
     type Timer = Never;
     type Disk = ();
@@ -37,7 +37,7 @@ impl Protocol for Buggy {
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match event {
             Event::Boot(_) => (),
-            Event::Request(Broadcast(text)) => fx.send(Group::Others, text),
+            Event::Request(Multicast(text)) => fx.send(Group::Others, text),
             Event::Indication(Arrival { from, msg }) => {
                 match self.0 {
                     Bug::Panics => {
@@ -82,7 +82,7 @@ macro_rules! buggy {
                 source: "",
                 layers: &["Buggy"],
             };
-            type Port = Multicast<Text, BestEffort>;
+            type Port = MulticastPort<Text, BestEffort>;
             type Message = Text;
             type Links = FairLoss;
 
@@ -133,7 +133,7 @@ fn an_invalid_default_is_a_diagnostic() {
 
     impl ProtocolSpec for InvalidDefault {
         const INFO: ProtocolInfo = Panics::INFO;
-        type Port = Multicast<Text, BestEffort>;
+        type Port = MulticastPort<Text, BestEffort>;
         type Message = Text;
         type Links = FairLoss;
 
@@ -276,7 +276,7 @@ fn run_builtin(text: &str) -> Run {
 fn run_eager_multicast(extra_fields: &str) -> Run {
     run_builtin(&format!(
         "Scenario(name: \"one\", nodes: 20, protocol: EagerMulticast, \
-         network: (latency: Uniform(\"1ms\", \"5ms\")), {extra_fields})"
+         network: (latency: Uniform(min: \"1ms\", max: \"5ms\")), {extra_fields})"
     ))
 }
 
@@ -409,7 +409,7 @@ fn budget_makes_statistics_inconclusive() {
 #[test]
 fn budget_during_fault_makes_properties_inconclusive() {
     for (heal, verdict) in [
-        (", heal: \"60s\"", Verdict::Inconclusive),
+        (", until: \"60s\"", Verdict::Inconclusive),
         ("", Verdict::Fail),
     ] {
         let run = run_builtin(&format!(
@@ -474,10 +474,10 @@ fn fault_draws_do_not_depend_on_list_position() {
     assert!(duplicated_fault.len() > 3, "{duplicated_fault:?}");
 }
 
-/// A periodic job broadcasts the same payload repeatedly. The checkers must count each broadcast as a separate message,
+/// A periodic job multicasts the same payload repeatedly. The checkers must count each multicast as a separate message,
 /// although they keep only a bounded history.
 #[test]
-fn repeated_broadcasts_are_distinct_messages() {
+fn repeated_multicasts_are_distinct_messages() {
     let run = run_eager_multicast(
         "workload: [(every: \"10ms\", from: \"0s\", until: \"50ms\", node: 0, do: Multicast(\"tick\"))], \
          expect: [\"eventually agreement within 1s\", \"always no_duplication\"]",

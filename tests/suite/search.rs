@@ -73,7 +73,7 @@ fn search_multicast(
     (first, failure_count)
 }
 
-/// Best-effort broadcast guarantees nothing if the sender crashes, but eager reliable broadcast does (CGR 3.2, 3.3).
+/// Best-effort multicast guarantees nothing if the sender crashes, but eager reliable multicast does (CGR 3.2, 3.3).
 #[test]
 fn crashes_violate_agreement_only_in_best_effort_multicast() {
     let (first_failure, failure_count) =
@@ -185,7 +185,7 @@ fn shrinking_keeps_only_necessary_messages() {
     let loader = scenario_loader(&sources, builtin_registry().entries());
     let original = scenario(
         "(name: \"chat\", nodes: 6, seed: 4, protocol: FifoMulticast(over: BestEffort),
-          network: (latency: Uniform(\"1ms\", \"30ms\")), expect: [\"always causal_order\", \"deliveries >= 1\"],
+          network: (latency: Uniform(min: \"1ms\", max: \"30ms\")), expect: [\"always causal_order\", \"deliveries >= 1\"],
           faults: [Pause(node: 5, at: \"1ms\", for: \"3ms\")],
           workload: [(every: \"10ms\", count: 8, node: All, do: Multicast(\"hello\"))])",
     );
@@ -299,7 +299,7 @@ fn shrinking_makes_duplication_explicit() {
     let loader = scenario_loader(&sources, builtin_registry().entries());
     let original = scenario(
         "(name: \"s\", nodes: 4, protocol: BestEffortMulticast, links: Weaker(FairLoss),
-          network: (latency: Uniform(\"1ms\", \"30ms\"), duplicate: 0.5), expect: [\"always no_duplication\"],
+          network: (latency: Uniform(min: \"1ms\", max: \"30ms\"), duplicate: 0.5), expect: [\"always no_duplication\"],
           workload: [(every: \"10ms\", count: 4, node: All, do: Multicast(\"hello\"))])",
     );
     let failures = Failure::from_run(&run(&original, RunOptions::default()));

@@ -184,7 +184,7 @@ fn memory_is_independent_of_run_length() {
                     calls: {{"cache": [Pool(size: 1, mode: Pipelined)], "db": [Retry(1), Timeout("8ms"), Pool(2)]}},
                 ),
                 "cache": (store: Lru(20)),
-                "db": (store: Database, on: {{"read": [Io(Uniform("1ms", "7ms")), Read]}}),
+                "db": (store: Database, on: {{"read": [Io(Uniform(min: "1ms", max: "7ms")), Read]}}),
             }},
             workload: [(every: "10ms", until: "{seconds}s", do: Call(endpoint: "api", key: Random(1000)))],
             expect: ["max(memory) > 0", "success_ratio > 0.5", "sometimes timed_out"]"#

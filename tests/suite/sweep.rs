@@ -20,7 +20,7 @@ const SCENARIO: &str = r#"Scenario(
     seed: 7,
     params: { "n": 4, "loss": 0.0 },
     nodes: "n",
-    network: (latency: Uniform("1ms", "5ms"), loss: "loss"),
+    network: (latency: Uniform(min: "1ms", max: "5ms"), loss: "loss"),
     protocol: BestEffortMulticast,
     links: Weaker(FairLoss),
     workload: [(at: "1ms", node: 0, do: Multicast("hello"))],

@@ -14,7 +14,7 @@ use crate::golden::library_runs;
 fn scenario(extra_fields: &str) -> Scenario {
     let text = format!(
         "Scenario(name: \"traced\", nodes: 9, protocol: EagerMulticast, links: Reliable, \
-         network: (latency: Uniform(\"1ms\", \"5ms\"), loss: 0.1), \
+         network: (latency: Uniform(min: \"1ms\", max: \"5ms\"), loss: 0.1), \
          trace: Full, workload: [(at: \"1ms\", node: 0, do: Multicast(\"hello\"))], {extra_fields})"
     );
     let mut sources = Sources::new();
@@ -82,7 +82,7 @@ fn trace_bytes_are_platform_independent() {
     hasher.write_bytes(&bytes);
     assert_eq!(
         (run.fingerprint, bytes.len(), hasher.finish()),
-        (0xc8f9_ce17_1681_7f73, 16_788, 0x8274_6fc0_312f_d6b3),
+        (0xc8f9_ce17_1681_7f73, 16_788, 0x9952_3f5c_2912_02d3),
     );
 }
 

@@ -20,11 +20,11 @@ fn run(text: &str) -> Run {
     scenarios::run::run(&scenario, RunOptions::default())
 }
 
-/// Runs gossip among 10 nodes, with one broadcast every 100 ms.
+/// Runs gossip among 10 nodes, with one multicast every 100 ms.
 fn run_gossip(faults: &str, expect: &str) -> Run {
     run(&format!(
         "Scenario(name: \"windows\", seed: 1, nodes: 10,
-    network: (latency: Uniform(\"1ms\", \"5ms\")),
+    network: (latency: Uniform(min: \"1ms\", max: \"5ms\")),
     protocol: PushGossip(fanout: 9),
     workload: [(every: \"100ms\", until: \"6s\", node: 0, do: Multicast(\"tick\"))],
     faults: [{faults}], expect: [{expect}], stop: (at: \"8s\"))"
@@ -34,7 +34,7 @@ fn run_gossip(faults: &str, expect: &str) -> Run {
 #[test]
 fn delivery_ratio_is_computed_per_window() {
     let isolated = run_gossip(
-        "Isolate(node: 1..=9, at: \"2s\", heal: \"4s\")",
+        "Isolate(node: 1..=9, at: \"2s\", until: \"4s\")",
         "\"delivery_ratio before 2s > 0.95\", \"delivery_ratio between 2s and 4s < 0.15\",
         \"residue between 2s and 4s > 0.85\", \"delivery_ratio after 4s > 0.95\", \"recovery(delivery_ratio > 0.95) <= 1s\"",
     );
@@ -50,10 +50,10 @@ fn delivery_ratio_is_computed_per_window() {
 #[test]
 fn stale_read_report_names_missed_write() {
     let stale = run(
-        "Scenario(name: \"stale\", seed: 1, nodes: 5, network: (latency: Uniform(\"1ms\", \"5ms\")),
+        "Scenario(name: \"stale\", seed: 1, nodes: 5, network: (latency: Uniform(min: \"1ms\", max: \"5ms\")),
     protocol: QuorumRegister(read: 2, write: 2), links: Assumed(Reliable),
     workload: [(at: \"1ms\", node: 0, do: Write(\"old\")), (at: \"200ms\", node: 0, do: Write(\"new\")), (at: \"300ms\", node: 4, do: Read)],
-    faults: [Partition(groups: [[0, 1], [2, 3, 4]], at: \"100ms\", heal: \"2s\")],
+    faults: [Partition(groups: [[0, 1], [2, 3, 4]], at: \"100ms\", until: \"2s\")],
     expect: [\"always linearizability\"])",
     );
     let explanation: Vec<&str> = stale.assertions[0]

@@ -187,7 +187,7 @@ impl Disk for LastTicket {
 
 impl Protocol for TicketNode {
     type Offers = Tickets;
-    type Needs = Link<Message, Perfect>;
+    type Needs = Link<Message, Reliable>;
     type Timer = Never;
     type Disk = LastTicket;
 
@@ -251,7 +251,7 @@ impl ProtocolSpec for TicketDispenser {
     };
     type Port = Tickets;
     type Message = Message;
-    type Links = Perfect;
+    type Links = Reliable;
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {
         TicketNode {

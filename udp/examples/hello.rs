@@ -8,11 +8,11 @@ use std::net::UdpSocket;
 
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::text::Text;
-use spec::link::{PerfectLink, RetransmissionConfig};
+use spec::link::{ReliableLink, RetransmissionConfig};
 use udp::peers::{Peer, Peers};
 
-/// A protocol that broadcasts each request to the other nodes and delivers every message that it receives. It runs over
-/// a perfect link.
+/// A protocol that multicasts each request to the other nodes and delivers every message that it receives. It runs over
+/// a reliable link.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct Chat;
 
@@ -27,7 +27,7 @@ impl Port for ChatPort {
 
 impl Protocol for Chat {
     type Offers = ChatPort;
-    type Needs = Link<Text, Perfect>;
+    type Needs = Link<Text, Reliable>;
     type Timer = Never;
     type Disk = ();
 
@@ -41,9 +41,9 @@ impl Protocol for Chat {
     }
 }
 
-/// Builds a node's protocol stack: the chat protocol over a perfect link.
+/// Builds a node's protocol stack: the chat protocol over a reliable link.
 fn chat() -> impl Node<Offers = ChatPort> {
-    Chat.over(PerfectLink::new(RetransmissionConfig::default()))
+    Chat.over(ReliableLink::new(RetransmissionConfig::default()))
 }
 
 /// Starts two nodes, sends one message, and prints the message counts.

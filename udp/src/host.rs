@@ -3,14 +3,14 @@
 //!
 //! ```no_run
 //! # use std::path::Path;
-//! # use spec::link::{PerfectLink, RetransmissionConfig};
+//! # use spec::link::{ReliableLink, RetransmissionConfig};
 //! # use sim_core::kernel::prelude::*;
 //! # use sim_core::kernel::text::Text;
 //! # use udp::peers::Peers;
 //! # fn main() -> Result<(), Box<dyn std::error::Error>> {
 //! # let link = RetransmissionConfig::default();
 //! let peers = Peers::read(Path::new("peers.ron"))?;
-//! let mut node = udp::host(NodeId(0), &peers, move |_| PerfectLink::<Text>::new(link))?;
+//! let mut node = udp::host(NodeId(0), &peers, move |_| ReliableLink::<Text>::new(link))?;
 //! node.request(&Transmit { to: Group::Others, msg: Text::from("hello") })?;
 //! for Arrival { from, msg } in node.indications() {
 //!     println!("{from}: {msg}");
@@ -99,7 +99,7 @@ pub struct NodeContext {
 ///
 /// ```no_run
 /// # use std::path::Path;
-/// # use spec::link::{AuthenticFairLoss, Authenticator, PerfectLink, RetransmissionConfig};
+/// # use spec::link::{AuthenticFairLoss, Authenticator, ReliableLink, RetransmissionConfig};
 /// # use sim_core::kernel::prelude::*;
 /// # use sim_core::kernel::text::Text;
 /// # use udp::{Host, keys::SecretKey, peers::Peers, store::OpenMode};
@@ -112,7 +112,7 @@ pub struct NodeContext {
 ///     .recording("n0.recording")
 ///     .start(move |context| {
 ///         let keyring = context.keys.clone().expect("the host should have a key");
-///         PerfectLink::<Text, AuthenticFairLoss>::new(link).over(Authenticator::new(keyring))
+///         ReliableLink::<Text, AuthenticFairLoss>::new(link).over(Authenticator::new(keyring))
 ///     })?;
 /// # Ok(())
 /// # }

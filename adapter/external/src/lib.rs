@@ -13,7 +13,7 @@ mod program;
 use scenarios::registry::Registry;
 use sim_core::kernel::text::Text;
 use spec::consensus::{self, Consensus};
-use spec::multicast::{self, Multicast};
+use spec::multicast::{self, MulticastPort};
 use spec::register::{Atomic, Register};
 
 pub use ports::{External, JsonPort};
@@ -25,7 +25,7 @@ pub use process::Mode;
 pub fn registry() -> Registry {
     Registry::new()
         .with::<maelstrom::MaelstromSettings>()
-        .with::<External<Multicast<Text, multicast::Reliable>>>()
+        .with::<External<MulticastPort<Text, multicast::Reliable>>>()
         .with::<External<Consensus<Text, consensus::Uniform>>>()
         .with::<External<Register<Text, Atomic>>>()
 }

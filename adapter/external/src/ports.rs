@@ -10,7 +10,7 @@ use sim_core::kernel::settings::Settings;
 use sim_core::kernel::summary::summary;
 use sim_core::kernel::text::Text;
 use spec::consensus::{self, Consensus, Decide, Propose};
-use spec::multicast::{self, Broadcast, Deliver, Multicast};
+use spec::multicast::{self, Deliver, Multicast, MulticastPort};
 use spec::register::{Atomic, Register, RegisterOperation, Reply};
 
 use crate::message::{Message, parse_node};
@@ -37,14 +37,14 @@ fn text(value: &Value) -> Option<Text> {
     value.as_str().map(Text::from)
 }
 
-impl JsonPort for Multicast<Text, multicast::Reliable> {
+impl JsonPort for MulticastPort<Text, multicast::Reliable> {
     const INFO: ProtocolInfo = ProtocolInfo::new(
         "ExternalMulticast",
         "reliable multicast by an external program",
     );
     const INDICATIONS: &'static str = r#"{"type": "deliver", "origin": "n0", "payload": STRING}"#;
 
-    fn encode(Broadcast(payload): Broadcast<Text>) -> Value {
+    fn encode(Multicast(payload): Multicast<Text>) -> Value {
         json!({"type": "multicast", "payload": payload.as_str()})
     }
 

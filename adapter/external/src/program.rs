@@ -3,6 +3,7 @@
 use std::collections::VecDeque;
 use std::fmt::Display;
 use std::panic::resume_unwind;
+use std::path::{PathBuf, is_separator};
 use std::process::Command;
 
 use adapter::{Context, Log, StateMachine};
@@ -36,10 +37,12 @@ const DISK: &str = "disk";
 /// The program that each node runs.
 #[derive(Clone, Debug, Settings)]
 pub struct ProgramSettings {
-    /// Path of the executable, relative to the current directory, or its name on the `PATH`.
+    /// Path of the executable, relative to `directory`, or its name on the `PATH`.
     program: String,
     /// Command-line arguments.
     args: Vec<String>,
+    /// Working directory of the program, relative to the scenario file.
+    directory: PathBuf,
     /// Environment variables. The program inherits only `PATH` and `HOME`.
     env: Named<String>,
     /// Way in which the program is executed.
@@ -57,15 +60,21 @@ impl ProgramSettings {
     pub fn describe(&self) -> ExternalProgram {
         ExternalProgram {
             path: self.program.clone(),
+            directory: self.directory.clone(),
             is_reproducible: self.mode.effective() != Mode::RealTime,
         }
     }
 
     fn command(&self, seed: u64) -> Command {
-        let mut command = Command::new(&self.program);
+        // Platforms differ in whether they resolve a relative program before or after they change the directory.
+        let mut command = match self.program.contains(is_separator) {
+            true => Command::new(self.directory.join(&self.program)),
+            false => Command::new(&self.program),
+        };
         let inherited = INHERITED_VARIABLES.map(|name| Some((name, std::env::var_os(name)?)));
         command
             .args(&self.args)
+            .current_dir(&self.directory)
             .env_clear()
             .envs(inherited.into_iter().flatten());
         // Otherwise the first run would compile modules, and later runs would load them from the cache.

@@ -216,11 +216,13 @@ fn parse_availability(text: &str) -> Result<String, &'static str> {
 
 /// Writes the scenario, and runs it twice to verify that the program is deterministic.
 pub fn maelstrom(out: Console, registry: &Registry, args: &MaelstromArgs) -> Result<Exit, Error> {
-    check_executable(&args.bin)?;
+    let directory = std::env::current_dir().map_err(Error::io)?;
+    check_executable(&args.bin, &directory)?;
     args.ignored.report(out);
     let default_path = PathBuf::from(format!("{}.ron", args.workload.0));
     let path = args.output.clone().unwrap_or(default_path);
-    write_generated(&path, &args.scenario())?;
+    let is_elsewhere = path.parent().is_some_and(|it| it != Path::new(""));
+    write_generated(&path, &args.scenario(is_elsewhere.then_some(&directory)))?;
     let file = shell_quote(&path.to_string_lossy());
     out.note(format_args!("wrote {file}"));
     let mut metrics = vec![
@@ -286,7 +288,8 @@ fn list(items: &[String]) -> String {
 }
 
 impl MaelstromArgs {
-    fn scenario(&self) -> String {
+    /// Returns the text of the scenario. `directory` is the working directory, unless the file will be in it.
+    fn scenario(&self, directory: Option<&Path>) -> String {
         let MaelstromArgs {
             workload: (name, workload),
             nodes,
@@ -302,6 +305,9 @@ impl MaelstromArgs {
                 self.args.iter().map(quote).collect::<Vec<_>>().join(", ")
             );
         }
+        if let Some(directory) = directory {
+            protocol += &format!(", directory: {}", quote(&directory.display().to_string()));
+        }
         if self.mode.1 != Mode::Supervised {
             protocol += &format!(", mode: {:?}", self.mode.1);
         }
@@ -312,9 +318,11 @@ impl MaelstromArgs {
             protocol += &format!(", max_message_rate: {:.0}", 100.0 * self.rate);
         }
         let latency = match (self.latency, self.latency_dist) {
-            (0, _) => r#"Uniform("0.1ms", "1ms")"#.to_owned(),
+            (0, _) => r#"Uniform(min: "0.1ms", max: "1ms")"#.to_owned(),
             (mean, LatencyDistribution::Constant) => format!(r#"Fixed("{mean}ms")"#),
-            (mean, LatencyDistribution::Uniform) => format!(r#"Uniform("0ms", "{}ms")"#, 2 * mean),
+            (mean, LatencyDistribution::Uniform) => {
+                format!(r#"Uniform(min: "0ms", max: "{}ms")"#, 2 * mean)
+            }
             (mean, LatencyDistribution::Exponential) => format!(r#"Exponential(mean: "{mean}ms")"#),
         };
         let operations = workload.operations();

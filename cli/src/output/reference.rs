@@ -11,7 +11,7 @@ const WIDTH: usize = 100;
 const MAX_OPTIONS_WITH_SIGNATURES: usize = 6;
 
 /// Fields that set the start and end of any fault.
-const COMMON_FAULT_FIELDS: [&str; 7] = ["at", "between", "when", "until", "restart", "heal", "for"];
+const COMMON_FAULT_FIELDS: [&str; 5] = ["at", "between", "when", "until", "for"];
 
 /// An index of all scenario fields.
 pub struct Reference {
@@ -119,7 +119,7 @@ impl Reference {
         })
     }
 
-    /// Returns the signature of an option, such as `Uniform(min, max)` or `Crash(node: .., at: ..)`.
+    /// Returns the signature of an option, such as `AfterSends(copies)` or `Crash(node: .., at: ..)`.
     pub fn signature(&self, path: &str, option: &str) -> String {
         let arguments: Vec<String> = self
             .children(&format!("{path}.{option}"))
@@ -288,7 +288,7 @@ impl Reference {
                 format_entries(&common.collect::<Vec<_>>())
             ));
         }
-        text.push_str("All other faults have the same fields as a crash, with `until` instead of `restart`.\n");
+        text.push_str("All other faults have the same fields as a crash.\n");
         text
     }
 
@@ -303,12 +303,12 @@ impl Reference {
                 FaultStart::AtStart => "from the start",
             };
             let end_condition = match info.end {
-                FaultEnd::Never => "never".to_owned(),
-                FaultEnd::Required(until) => format!("{until}, for"),
-                FaultEnd::Optional(until) => format!("never, {until}, for"),
+                FaultEnd::Never => "never",
+                FaultEnd::Required => "until, for",
+                FaultEnd::Optional | FaultEnd::Restart | FaultEnd::Heal => "never, until, for",
             };
             let description = self.option_description("scenario.faults", name);
-            [name, description, start_condition, &end_condition].map(str::to_owned)
+            [name, description, start_condition, end_condition].map(str::to_owned)
         })
     }
 

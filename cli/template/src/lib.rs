@@ -1,9 +1,9 @@
-//! Eager reliable broadcast: a node that receives a message for the first time relays it to all other nodes.
+//! Eager reliable multicast: a node that receives a message for the first time relays it to all other nodes.
 
 use std::collections::BTreeSet;
 
 use stormglass::prelude::*;
-use stormglass::spec::multicast::{Broadcast, Deliver, Multicast, Reliable};
+use stormglass::spec::multicast::{Deliver, Multicast, MulticastPort, Reliable};
 
 /// Returns a registry with this crate's protocol and the built-in protocols.
 pub fn registry() -> Registry {
@@ -27,15 +27,15 @@ pub struct Message {
 }
 
 impl Protocol for Process {
-    type Offers = Multicast<Text, Reliable>;
-    type Needs = Link<Message, Perfect>;
+    type Offers = MulticastPort<Text, Reliable>;
+    type Needs = Link<Message, Reliable>;
     type Timer = Never;
     type Disk = ();
 
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         let message = match event {
             Event::Boot(_) => return,
-            Event::Request(Broadcast(text)) => Message {
+            Event::Request(Multicast(text)) => Message {
                 origin: fx.me(),
                 text,
             },
@@ -66,14 +66,14 @@ pub struct Protocol0 {
 impl ProtocolSpec for Protocol0 {
     const INFO: ProtocolInfo = ProtocolInfo {
         name: "Protocol0",
-        description: "Reliable broadcast by relaying each new message",
+        description: "Reliable multicast by relaying each new message",
         messages: MessageComplexity::Approximate("n*(n-1)"),
         source: "",
         layers: &["Process"],
     };
-    type Port = Multicast<Text, Reliable>;
+    type Port = MulticastPort<Text, Reliable>;
     type Message = Message;
-    type Links = Perfect;
+    type Links = Reliable;
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {
         Process {

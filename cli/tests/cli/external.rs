@@ -305,6 +305,23 @@ fn library_node_implements_a_standard_port() {
     project.write("s.ron", &scenario.replace("\"python3\"", "\"./node\""));
     project.expect("run s.ron --check-determinism", 0, &["PASS   3 of 3"]);
     project.expect("run s.ron --variant bug", 1, &["✘ eventually agreement"]);
+    // Paths start at the scenario file, even in a copy that is saved elsewhere.
+    fs::create_dir(project.path().join("other")).expect("the directory should be writable");
+    project.write(
+        "other/s.ron",
+        &scenario.replace("\"python3\"", "\"./node\""),
+    );
+    project.expect("run other/s.ron", 2, &["cannot start `./node`"]);
+    project.expect(
+        r#"run other/s.ron --variant bug --set protocol.directory="..""#,
+        1,
+        &["✘ eventually agreement"],
+    );
+    project.expect(
+        "run runs/latest/scenario.resolved.ron",
+        1,
+        &["✘ eventually agreement"],
+    );
 }
 
 #[test]

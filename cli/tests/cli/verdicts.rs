@@ -261,7 +261,7 @@ fn explain_finds_common_terms() {
     let directory = temp_dir();
     for (term, fragment) in [
         ("consensus", "Paxos"),
-        ("broadcast", "EagerMulticast"),
+        ("multicast", "EagerMulticast"),
         ("kafka", "PartitionedLog"),
         ("RabbitMQ", "Queue"),
         ("timeout", "timeout"),

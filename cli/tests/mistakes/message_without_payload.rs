@@ -1,5 +1,5 @@
 use stormglass::prelude::*;
-use stormglass::spec::multicast::{BestEffort, Broadcast, Deliver, Multicast};
+use stormglass::spec::multicast::{BestEffort, Multicast, Deliver, MulticastPort};
 
 struct Message(Text);
 
@@ -7,8 +7,8 @@ struct Message(Text);
 struct Process;
 
 impl Protocol for Process {
-    type Offers = Multicast<Text, BestEffort>;
-    type Needs = Link<Message, Perfect>;
+    type Offers = MulticastPort<Text, BestEffort>;
+    type Needs = Link<Message, Reliable>;
     type Timer = Never;
     type Disk = ();
 
@@ -16,5 +16,5 @@ impl Protocol for Process {
 }
 
 fn main() {
-    let _ = |Broadcast(text): Broadcast<Text>| Deliver { origin: NodeId(0), payload: text };
+    let _ = |Multicast(text): Multicast<Text>| Deliver { origin: NodeId(0), payload: text };
 }

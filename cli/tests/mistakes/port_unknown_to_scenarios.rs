@@ -13,7 +13,7 @@ struct Process;
 
 impl Protocol for Process {
     type Offers = Tickets;
-    type Needs = Link<Text, Perfect>;
+    type Needs = Link<Text, Reliable>;
     type Timer = Never;
     type Disk = ();
 
@@ -27,7 +27,7 @@ impl ProtocolSpec for Dispenser {
     const INFO: ProtocolInfo = ProtocolInfo { name: "Dispenser", description: "", messages: MessageComplexity::Approximate(""), source: "", layers: &[] };
     type Port = Tickets;
     type Message = Text;
-    type Links = Perfect;
+    type Links = Reliable;
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {
         Process

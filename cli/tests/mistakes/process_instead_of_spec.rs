@@ -5,7 +5,7 @@ struct Process;
 
 impl Protocol for Process {
     type Offers = Silent;
-    type Needs = Link<Text, Perfect>;
+    type Needs = Link<Text, Reliable>;
     type Timer = Never;
     type Disk = ();
 

@@ -10,7 +10,7 @@ struct Process;
 
 impl Protocol for Process {
     type Offers = Silent;
-    type Needs = Link<Text, Perfect>;
+    type Needs = Link<Text, Reliable>;
     type Timer = Alarm;
     type Disk = ();
 

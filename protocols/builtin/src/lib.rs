@@ -5,7 +5,7 @@
 use std::sync::LazyLock;
 
 use protocols::{
-    broadcast, clock, consensus, coordination, detectors, gossip, messaging, replication, rpc,
+    clock, consensus, coordination, detectors, gossip, messaging, multicast, replication, rpc,
     services, snapshot, standalone_links,
 };
 use scenarios::registry::Registry;
@@ -20,14 +20,14 @@ pub fn builtin_registry() -> &'static Registry {
 
 fn registry() -> Registry {
     Registry::new()
-        .with::<broadcast::BestEffortSettings>()
+        .with::<multicast::BestEffortSettings>()
         .with::<clock::ClockedSettings>()
-        .with::<broadcast::EagerSettings>()
-        .with::<broadcast::LazySettings>()
-        .with::<broadcast::MajorityAckSettings>()
-        .with::<broadcast::AllAckSettings>()
+        .with::<multicast::EagerSettings>()
+        .with::<multicast::LazySettings>()
+        .with::<multicast::MajorityAckSettings>()
+        .with::<multicast::AllAckSettings>()
         .with::<gossip::PushSettings>()
-        .with::<broadcast::ip::Settings>()
+        .with::<multicast::ip::Settings>()
         .with::<gossip::RumorMongeringSpec>()
         .with::<gossip::AntiEntropySpec>()
         .with::<gossip::EagerSettings>()
@@ -35,7 +35,7 @@ fn registry() -> Registry {
         .with::<gossip::LazyPushSettings>()
         .with::<standalone_links::FairLossLink>()
         .with::<standalone_links::StubbornLink>()
-        .with::<standalone_links::PerfectLink>()
+        .with::<standalone_links::ReliableLink>()
         .with::<standalone_links::LoggedLink>()
         .with::<standalone_links::FifoLink>()
         .with::<standalone_links::AuthenticatedLink>()
@@ -72,13 +72,13 @@ fn registry() -> Registry {
         .with::<detectors::HeartbeatSettings>()
         .with::<detectors::PhiAccrualSpec>()
         .with::<gossip::swim::Settings>()
-        .with::<broadcast::order::FifoSettings>()
-        .with::<broadcast::order::CausalWaitingSettings>()
-        .with::<broadcast::order::CausalPastSettings>()
-        .with::<broadcast::order::SequencerSettings>()
-        .with::<broadcast::order::IsisSettings>()
-        .with::<broadcast::order::LamportOrderSettings>()
-        .with::<broadcast::EchoSettings>()
-        .with::<broadcast::SignedEchoSettings>()
-        .with::<broadcast::DoubleEchoSettings>()
+        .with::<multicast::order::FifoSettings>()
+        .with::<multicast::order::CausalWaitingSettings>()
+        .with::<multicast::order::CausalPastSettings>()
+        .with::<multicast::order::SequencerSettings>()
+        .with::<multicast::order::IsisSettings>()
+        .with::<multicast::order::LamportOrderSettings>()
+        .with::<multicast::EchoSettings>()
+        .with::<multicast::SignedEchoSettings>()
+        .with::<multicast::DoubleEchoSettings>()
 }

@@ -1,4 +1,4 @@
-//! Logical clocks, a layer that timestamps broadcasts and deliveries, and physical clock synchronization.
+//! Logical clocks, a layer that timestamps multicasts and deliveries, and physical clock synchronization.
 
 mod cristian;
 mod timestamping;

@@ -1,12 +1,12 @@
-//! A layer that adds logical timestamps to any broadcast algorithm.
+//! A layer that adds logical timestamps to any multicast algorithm.
 //!
 //! Source: the update rules of the configured clock (Lamport 1978; Fidge 1988; Mattern 1989; Kulkarni et al. 2014).
-//! Uses any broadcast and provides the same guarantee. Also uses a link for point-to-point messages. Every local event,
+//! Uses any multicast and provides the same guarantee. Also uses a link for point-to-point messages. Every local event,
 //! send event and receive event advances the clock, and a message carries the timestamp of its send event.
 //!
 //! Cost: one timestamp per message and no extra messages.
 //!
-//! Model: same as the underlying broadcast.
+//! Model: same as the underlying multicast.
 //!
 //! Limitations: the clock is not persisted. After a restart, a process's timestamps are inconsistent with those of its
 //! earlier events.
@@ -18,8 +18,8 @@ use sim_core::kernel::text::Text;
 use spec::clock::{Clocked, Indication, Request, Timed};
 
 use super::{AnyClock, AnyTime, Clock, ClockKind};
-use crate::broadcast::{Basic, BestEffort, Broadcast, Deliver, Multicast};
 use crate::link::IdentityLink;
+use crate::multicast::{Basic, BestEffort, Deliver, Multicast, MulticastPort};
 
 /// The timestamping layer of one process.
 ///
@@ -44,7 +44,7 @@ impl<C, P, G> Timestamping<C, P, G> {
 
 impl<C: Clock, P: Payload, G: Guarantee> Protocol for Timestamping<C, P, G> {
     type Offers = Clocked<P, C::Time, G>;
-    type Needs = EitherPort<Link<Timed<P, C::Time>, Perfect>, Multicast<Timed<P, C::Time>, G>>;
+    type Needs = EitherPort<Link<Timed<P, C::Time>, Reliable>, MulticastPort<Timed<P, C::Time>, G>>;
     type Timer = Never;
     type Disk = ();
 
@@ -81,10 +81,10 @@ impl<C: Clock, P: Payload, G: Guarantee> Timestamping<C, P, G> {
         let at = self.clock.tick(me, || fx.now());
         // Report a send event first, because the lower layer may deliver the message synchronously.
         match request {
-            Request::Multicast(Broadcast(payload)) => {
+            Request::Multicast(Multicast(payload)) => {
                 let msg = Timed { at, payload };
-                fx.indicate(Indication::Broadcast(msg.clone()));
-                fx.request(Either::Right(Broadcast(msg)));
+                fx.indicate(Indication::Multicast(msg.clone()));
+                fx.request(Either::Right(Multicast(msg)));
             }
             Request::Send(to, payload) => {
                 let msg = Timed { at, payload };
@@ -152,7 +152,7 @@ impl ProtocolSpec for ClockedSettings {
     };
     type Port = Clocked<Text, AnyTime, BestEffort>;
     type Message = Either<Timed<Text, AnyTime>, Timed<Text, AnyTime>>;
-    type Links = Perfect;
+    type Links = Reliable;
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {
         let clock = match AnyClock::new(self.clock) {
@@ -166,8 +166,8 @@ impl ProtocolSpec for ClockedSettings {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::broadcast::BestEffort;
     use crate::clock::{AnyClock, AnyTime, ClockKind, LamportClock, LamportTime};
+    use crate::multicast::BestEffort;
     use sim_core::kernel::test_harness::TestHarness;
 
     fn timestamp(count: u64, node: u32) -> LamportTime {
@@ -183,20 +183,20 @@ mod tests {
     }
 
     #[test]
-    fn broadcast_and_delivery_advance_the_clock() {
+    fn multicast_and_delivery_advance_the_clock() {
         let mut harness =
             TestHarness::new(Timestamping::<_, u8, BestEffort>::new(LamportClock::new()));
         let timestamped = |at, payload| Timed { at, payload };
         let sent = harness
             .boot()
-            .request(Request::Multicast(Broadcast(5)))
+            .request(Request::Multicast(Multicast(5)))
             .effects();
         let first = timestamped(timestamp(1, 0), 5);
         assert_eq!(
             sent,
             [
-                Effect::Indicate(Indication::Broadcast(first.clone())),
-                Effect::Request(Either::Right(Broadcast(first)))
+                Effect::Indicate(Indication::Multicast(first.clone())),
+                Effect::Request(Either::Right(Multicast(first)))
             ]
         );
         let delivered = harness

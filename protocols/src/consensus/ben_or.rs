@@ -2,7 +2,7 @@
 //!
 //! Source: Ben-Or 1983 ("Another advantage of free choice"), protocol A, for crash faults.
 //!
-//! * Requires perfect links. Provides randomized consensus on a bit.
+//! * Requires reliable links. Provides randomized consensus on a bit.
 //! * Cost without failures: 2n(n−1) messages and two message delays per round. One round suffices if all processes
 //!   propose the same value.
 //! * Fault model: asynchronous, crash-stop, f < n/2. A restarted process has lost its state, so it no longer
@@ -154,7 +154,7 @@ impl<Q> BenOr<Q> {
     }
 }
 
-impl<Q: AtLeast<Perfect>> Protocol for BenOr<Q> {
+impl<Q: AtLeast<Reliable>> Protocol for BenOr<Q> {
     type Offers = Consensus<Bit, Randomized>;
     type Needs = Link<Message, Q>;
     type Timer = Never;
@@ -178,7 +178,7 @@ impl<Q: AtLeast<Perfect>> Protocol for BenOr<Q> {
     }
 }
 
-impl<Q: AtLeast<Perfect>> BenOr<Q> {
+impl<Q: AtLeast<Reliable>> BenOr<Q> {
     fn on_message(&mut self, from: NodeId, msg: Message, fx: &mut impl Effects<Self>) {
         let (round, phase, value) = match msg {
             Message::Report { round, value } => (round, Phase::Reports, Some(value)),
@@ -293,7 +293,7 @@ impl ProtocolSpec for Settings {
     };
     type Port = Consensus<Bit, Randomized>;
     type Message = Message;
-    type Links = Perfect;
+    type Links = Reliable;
 
     fn fault_tolerance(&self, nodes: u32) -> Option<FaultTolerance> {
         let majority = FaultTolerance::majority(nodes);
@@ -314,7 +314,7 @@ mod tests {
     use alloc::vec::Vec;
     use sim_core::kernel::test_harness::TestHarness;
 
-    type Process = BenOr<Perfect>;
+    type Process = BenOr<Reliable>;
 
     /// Returns process 0 of 3, with f = 1.
     fn new_harness() -> TestHarness<Process> {

@@ -1,7 +1,7 @@
 //! Exclude on Timeout, a perfect failure detector. A process that does not reply to a heartbeat request within one
 //! period is considered crashed.
 //!
-//! Source: Cachin, Guerraoui and Rodrigues, Alg. 2.5. Uses perfect links. Implements the perfect failure detector P
+//! Source: Cachin, Guerraoui and Rodrigues, Alg. 2.5. Uses reliable links. Implements the perfect failure detector P
 //! (PFD1, PFD2).
 //!
 //! Cost: 2(N−1) messages per process per period (a request and a reply for each peer), or 2N(N−1) in total. A crash is
@@ -66,7 +66,7 @@ impl<Q> ExcludeOnTimeout<Q> {
     }
 }
 
-impl<Q: AtLeast<Perfect>> Protocol for ExcludeOnTimeout<Q> {
+impl<Q: AtLeast<Reliable>> Protocol for ExcludeOnTimeout<Q> {
     type Offers = Detector<Accurate>;
     type Needs = Link<HeartbeatMessage, Q>;
     type Timer = Period;
@@ -103,7 +103,7 @@ impl<Q: AtLeast<Perfect>> Protocol for ExcludeOnTimeout<Q> {
     }
 }
 
-impl<Q: AtLeast<Perfect>> ExcludeOnTimeout<Q> {
+impl<Q: AtLeast<Reliable>> ExcludeOnTimeout<Q> {
     /// Sends a heartbeat request to every other process that is not an initial member, so that late joiners discover
     /// each other.
     fn announce_join(&mut self, fx: &mut impl Effects<Self>) {
@@ -164,7 +164,7 @@ impl ProtocolSpec for PerfectSettings {
     const FAULT_FREE_ONLY: &'static [&'static str] = &["strong_accuracy"];
     type Port = Detector<Accurate>;
     type Message = HeartbeatMessage;
-    type Links = Perfect;
+    type Links = Reliable;
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {
         ExcludeOnTimeout::new(self.period)
@@ -178,7 +178,7 @@ mod tests {
 
     const PERIOD: SimDuration = SimDuration::from_millis(100);
 
-    type Layer = ExcludeOnTimeout<Perfect>;
+    type Layer = ExcludeOnTimeout<Reliable>;
 
     fn request_effect(node: u32) -> Effect<Layer> {
         Effect::Request(Transmit {

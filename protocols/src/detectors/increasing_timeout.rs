@@ -2,7 +2,7 @@
 //! period and lengthens the period after each false suspicion.
 //!
 //! Source: Cachin, Guerraoui and Rodrigues, Alg. 2.7. Unlike in the book, a process sends no requests to itself. Uses
-//! perfect links. Implements the eventually perfect failure detector ◇P (EPFD1, EPFD2).
+//! reliable links. Implements the eventually perfect failure detector ◇P (EPFD1, EPFD2).
 //!
 //! Cost: 2(N−1) messages per process per period, or 2N(N−1) in total. A crash is detected within two periods.
 //!
@@ -47,7 +47,7 @@ impl IncreasingTimeout {
 
 impl Protocol for IncreasingTimeout {
     type Offers = Detector<EventuallyAccurate>;
-    type Needs = Link<HeartbeatMessage, Perfect>;
+    type Needs = Link<HeartbeatMessage, Reliable>;
     type Timer = Period;
     type Disk = ();
 
@@ -120,7 +120,7 @@ impl ProtocolSpec for IncreasingTimeoutSettings {
     };
     type Port = Detector<EventuallyAccurate>;
     type Message = HeartbeatMessage;
-    type Links = Perfect;
+    type Links = Reliable;
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {
         IncreasingTimeout::new(self.period, self.step)

@@ -1,7 +1,7 @@
 //! Anti-entropy, a simple epidemic. In every round, each process contacts a random peer and resolves the differences
 //! between their databases.
 //!
-//! Source: Demers et al. 1987, §1.3. Uses fair-loss links. Implements probabilistic broadcast (PB1 to PB3).
+//! Source: Demers et al. 1987, §1.3. Uses fair-loss links. Implements probabilistic multicast (PB1 to PB3).
 //!
 //! Cost: one contact per round for each process that has an update. In pull mode, processes without updates make
 //! contacts too. With full-state exchange, each contact transfers the whole database. With digests, each contact
@@ -30,7 +30,7 @@ use super::data::Data;
 use super::rounds::{ContactMode, RoundSettings, RoundTimer, Rounds};
 use super::targets::random_peer;
 use crate::MAX_COUNT;
-use crate::broadcast::{Broadcast, Multicast, Probabilistic};
+use crate::multicast::{Multicast, MulticastPort, Probabilistic};
 
 /// The data that processes exchange to find differences.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
@@ -123,7 +123,7 @@ impl<P> AntiEntropy<P> {
 }
 
 impl<P: Payload> Protocol for AntiEntropy<P> {
-    type Offers = Multicast<P, Probabilistic>;
+    type Offers = MulticastPort<P, Probabilistic>;
     type Needs = Link<AntiEntropyMessage<P>, FairLoss>;
     type Timer = RoundTimer;
     type Disk = ();
@@ -134,7 +134,7 @@ impl<P: Payload> Protocol for AntiEntropy<P> {
                 self.ids.boot(boot.incarnation);
                 self.reset_idle_limit(fx);
             }
-            Event::Request(Broadcast(payload)) => {
+            Event::Request(Multicast(payload)) => {
                 let id = self.ids.next(fx.me());
                 self.on_update(Data { id, payload }, fx);
             }
@@ -288,7 +288,7 @@ impl ProtocolSpec for AntiEntropySpec {
         source: "Demers et al. 1987",
         layers: &["AntiEntropy"],
     };
-    type Port = Multicast<Text, Probabilistic>;
+    type Port = MulticastPort<Text, Probabilistic>;
     type Message = AntiEntropyMessage<Text>;
     type Links = FairLoss;
 

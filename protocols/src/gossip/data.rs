@@ -3,4 +3,4 @@
 //! All gossip protocols use this message kind for updates, so update traffic can be counted separately from requests,
 //! digests and feedback.
 
-pub use crate::broadcast::DataMessage as Data;
+pub use crate::multicast::DataMessage as Data;

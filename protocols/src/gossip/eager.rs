@@ -1,10 +1,10 @@
 //! Eager Probabilistic Broadcast. Every received message, including duplicates, is forwarded to k random peers for up
 //! to R rounds.
 //!
-//! Source: Cachin, Guerraoui and Rodrigues, Alg. 3.9. Uses fair-loss links. Implements probabilistic broadcast (PB1 to
+//! Source: Cachin, Guerraoui and Rodrigues, Alg. 3.9. Uses fair-loss links. Implements probabilistic multicast (PB1 to
 //! PB3).
 //!
-//! Cost: exactly k(k^R − 1)/(k − 1) messages per broadcast without loss, and at most R message delays. Duplicates are
+//! Cost: exactly k(k^R − 1)/(k − 1) messages per multicast without loss, and at most R message delays. Duplicates are
 //! not suppressed, so the message count grows with k^R and is independent of the number of processes.
 //!
 //! Model: loss and crashes reduce the fraction of processes reached.
@@ -23,7 +23,7 @@ use super::data::Data;
 use super::seen_cache::SeenCache;
 use super::targets::send_to_random_peers;
 use crate::MAX_COUNT;
-use crate::broadcast::{Broadcast, Multicast, Probabilistic};
+use crate::multicast::{Multicast, MulticastPort, Probabilistic};
 
 /// A gossip message with its remaining number of rounds.
 #[payload]
@@ -37,7 +37,7 @@ pub struct EagerGossipMessage<P> {
     pub rounds: u32,
 }
 
-/// The eager probabilistic broadcast layer of one process.
+/// The eager probabilistic multicast layer of one process.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct EagerProbabilistic<P> {
     fanout: u32,
@@ -48,7 +48,7 @@ pub struct EagerProbabilistic<P> {
 }
 
 impl<P> EagerProbabilistic<P> {
-    /// Creates a layer that forwards each message to `fanout` peers. Local broadcasts travel for `rounds` rounds.
+    /// Creates a layer that forwards each message to `fanout` peers. Local multicasts travel for `rounds` rounds.
     #[must_use]
     pub fn new(fanout: u32, rounds: u32) -> Self {
         EagerProbabilistic {
@@ -69,7 +69,7 @@ impl<P> EagerProbabilistic<P> {
 }
 
 impl<P: Payload> Protocol for EagerProbabilistic<P> {
-    type Offers = Multicast<P, Probabilistic>;
+    type Offers = MulticastPort<P, Probabilistic>;
     type Needs = Link<EagerGossipMessage<P>, FairLoss>;
     type Timer = Never;
     type Disk = ();
@@ -77,7 +77,7 @@ impl<P: Payload> Protocol for EagerProbabilistic<P> {
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match event {
             Event::Boot(boot) => self.ids.boot(boot.incarnation),
-            Event::Request(Broadcast(payload)) => {
+            Event::Request(Multicast(payload)) => {
                 let id = self.ids.next(fx.me());
                 self.deliver_and_gossip(Data { id, payload }, self.rounds, fx);
             }
@@ -127,7 +127,7 @@ impl ProtocolSpec for EagerSettings {
         source: "CGR 3.9",
         layers: &["EagerProbabilistic"],
     };
-    type Port = Multicast<Text, Probabilistic>;
+    type Port = MulticastPort<Text, Probabilistic>;
     type Message = EagerGossipMessage<Text>;
     type Links = FairLoss;
 
@@ -139,7 +139,7 @@ impl ProtocolSpec for EagerSettings {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::broadcast::Deliver;
+    use crate::multicast::Deliver;
     use sim_core::kernel::test_harness::TestHarness;
 
     fn message(rounds: u32) -> EagerGossipMessage<u8> {

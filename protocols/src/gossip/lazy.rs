@@ -2,9 +2,9 @@
 //! detects a gap in the sequence numbers gossips a retransmission request.
 //!
 //! Source: Cachin, Guerraoui and Rodrigues, Alg. 3.10 and 3.11. Uses fair-loss links. Implements probabilistic
-//! broadcast (PB1 to PB3) and delivers each sender's messages in FIFO order.
+//! multicast (PB1 to PB3) and delivers each sender's messages in FIFO order.
 //!
-//! Cost: n−1 messages per broadcast and one message delay without loss. While a message is missing, each later message
+//! Cost: n−1 messages per multicast and one message delay without loss. While a message is missing, each later message
 //! from the same sender triggers up to k + k² + … + k^R requests for the missing one. A process that stored the message
 //! retransmits it once per request.
 //!
@@ -24,7 +24,7 @@ use sim_core::kernel::text::Text;
 use super::data::Data;
 use super::targets::send_to_random_peers;
 use crate::MAX_COUNT;
-use crate::broadcast::{Broadcast, Multicast, Probabilistic};
+use crate::multicast::{Multicast, MulticastPort, Probabilistic};
 
 /// Maximum number of messages stored for retransmission. `MAX_PENDING` limits the out-of-order messages per sender.
 const MAX_STORED: usize = 256;
@@ -32,7 +32,7 @@ const MAX_PENDING: usize = 64;
 /// Maximum length of a gap. Older missing messages are skipped immediately.
 const MAX_GAP: u32 = 64;
 
-/// Settings for the recovery phase of lazy probabilistic broadcast.
+/// Settings for the recovery phase of lazy probabilistic multicast.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
 #[marks(
     gossip_gap_skipped = "a missing message did not arrive in time and was skipped",
@@ -59,10 +59,10 @@ pub struct LazySettings {
     pub timeout: SimDuration,
 }
 
-/// A wire message of lazy probabilistic broadcast.
+/// A wire message of lazy probabilistic multicast.
 #[payload]
 pub enum LazyMessage<P> {
-    /// A broadcast message or its retransmission.
+    /// A multicast message or its retransmission.
     Data(Data<P>),
     /// A retransmission request.
     #[display("Request{{{id} by {requester} rounds {rounds}}}")]
@@ -92,7 +92,7 @@ struct SenderState<P> {
     pending: Vec<(u32, P)>,
 }
 
-/// The lazy probabilistic broadcast layer of one process.
+/// The lazy probabilistic multicast layer of one process.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct LazyProbabilistic<P> {
     settings: LazySettings,
@@ -117,7 +117,7 @@ impl<P> LazyProbabilistic<P> {
 }
 
 impl<P: Payload> Protocol for LazyProbabilistic<P> {
-    type Offers = Multicast<P, Probabilistic>;
+    type Offers = MulticastPort<P, Probabilistic>;
     type Needs = Link<LazyMessage<P>, FairLoss>;
     type Timer = GapTimer;
     type Disk = ();
@@ -125,7 +125,7 @@ impl<P: Payload> Protocol for LazyProbabilistic<P> {
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match event {
             Event::Boot(boot) => self.ids.boot(boot.incarnation),
-            Event::Request(Broadcast(payload)) => {
+            Event::Request(Multicast(payload)) => {
                 let id = self.ids.next(fx.me());
                 let data = Data { id, payload };
                 fx.send(Group::Others, LazyMessage::Data(data.clone()));
@@ -250,7 +250,7 @@ impl<P: Payload> LazyProbabilistic<P> {
         {
             let (seq, payload) = sender.pending.remove(0);
             sender.next_seq = seq + 1;
-            fx.indicate(crate::broadcast::Deliver { origin, payload });
+            fx.indicate(crate::multicast::Deliver { origin, payload });
         }
         sender.next_seq = sender.next_seq.max(up_to);
     }
@@ -281,12 +281,12 @@ pub(super) const BUFFER_OVERFLOW: MarkInfo = MarkInfo {
 impl ProtocolSpec for LazySettings {
     const INFO: ProtocolInfo = ProtocolInfo {
         name: "LazyProbabilistic",
-        description: "unreliable broadcast with gossip-based recovery",
+        description: "unreliable multicast with gossip-based recovery",
         messages: MessageComplexity::Approximate("n-1, plus requests for lost messages"),
         source: "CGR 3.10, 3.11",
         layers: &["LazyProbabilistic"],
     };
-    type Port = Multicast<Text, Probabilistic>;
+    type Port = MulticastPort<Text, Probabilistic>;
     type Message = LazyMessage<Text>;
     type Links = FairLoss;
 
@@ -298,7 +298,7 @@ impl ProtocolSpec for LazySettings {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::broadcast::Deliver;
+    use crate::multicast::Deliver;
     use sim_core::kernel::test_harness::TestHarness;
 
     const TIMEOUT: SimDuration = SimDuration::from_millis(50);

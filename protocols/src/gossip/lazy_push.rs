@@ -2,14 +2,14 @@
 //! only on request.
 //!
 //! Source: the IHAVE and IWANT exchange of Plumtree (Leitão, Pereira and Rodrigues 2007), applied to the gossip of
-//! Eugster et al. 2004. Uses fair-loss links. Implements probabilistic broadcast (PB1 to PB3).
+//! Eugster et al. 2004. Uses fair-loss links. Implements probabilistic multicast (PB1 to PB3).
 //!
 //! Cost: each process that the update reaches sends `fanout` announcements. Each of them except the sender also needs
 //! one request and one payload transfer. Each hop takes three message delays, compared with one for push gossip.
 //!
 //! Model: links may lose messages. If a request times out, it is sent to the next peer that announced the update.
 //!
-//! Limitations: like push gossip, the broadcast is not atomic. Only recent updates are cached, so a late request gets
+//! Limitations: like push gossip, the multicast is not atomic. Only recent updates are cached, so a late request gets
 //! no response. A restarted process forgets its delivered messages, so it can deliver them again.
 
 use alloc::collections::VecDeque;
@@ -25,7 +25,7 @@ use super::lazy::BUFFER_OVERFLOW;
 use super::seen_cache::SeenCache;
 use super::targets::send_to_random_peers;
 use crate::MAX_COUNT;
-use crate::broadcast::{Broadcast, Multicast, Probabilistic};
+use crate::multicast::{Multicast, MulticastPort, Probabilistic};
 
 /// Maximum number of updates cached to serve requests.
 const MAX_CACHED: usize = 64;
@@ -95,7 +95,7 @@ impl<P> LazyPush<P> {
 }
 
 impl<P: Payload> Protocol for LazyPush<P> {
-    type Offers = Multicast<P, Probabilistic>;
+    type Offers = MulticastPort<P, Probabilistic>;
     type Needs = Link<LazyPushMessage<P>, FairLoss>;
     type Timer = RequestTimer;
     type Disk = ();
@@ -103,7 +103,7 @@ impl<P: Payload> Protocol for LazyPush<P> {
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match event {
             Event::Boot(boot) => self.ids.boot(boot.incarnation),
-            Event::Request(Broadcast(payload)) => {
+            Event::Request(Multicast(payload)) => {
                 let id = self.ids.next(fx.me());
                 self.on_update(Data { id, payload }, fx);
             }
@@ -210,7 +210,7 @@ impl ProtocolSpec for LazyPushSettings {
         source: "Leitao et al. 2007",
         layers: &["LazyPush"],
     };
-    type Port = Multicast<Text, Probabilistic>;
+    type Port = MulticastPort<Text, Probabilistic>;
     type Message = LazyPushMessage<Text>;
     type Links = FairLoss;
 
@@ -222,7 +222,7 @@ impl ProtocolSpec for LazyPushSettings {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::broadcast::Deliver;
+    use crate::multicast::Deliver;
     use sim_core::kernel::test_harness::TestHarness;
 
     const TIMEOUT: SimDuration = SimDuration::from_millis(50);

@@ -1,7 +1,7 @@
-//! Gossip protocols: epidemic broadcast (Demers et al. 1987; Cachin, Guerraoui and Rodrigues, §3.8) and SWIM group
+//! Gossip protocols: epidemic multicast (Demers et al. 1987; Cachin, Guerraoui and Rodrigues, §3.8) and SWIM group
 //! membership.
 //!
-//! All protocols use fair-loss links. The broadcast protocols implement probabilistic broadcast (Module 3.7 in Cachin,
+//! All protocols use fair-loss links. The multicast protocols implement probabilistic multicast (Module 3.7 in Cachin,
 //! Guerraoui and Rodrigues).
 
 mod anti_entropy;

@@ -2,13 +2,13 @@
 //! peers.
 //!
 //! Source: Eugster, Guerraoui, Kermarrec and Massoulié 2004. The fanout threshold is from Kermarrec, Massoulié and
-//! Ganesh 2003. Uses fair-loss links. Implements probabilistic broadcast (PB1 to PB3).
+//! Ganesh 2003. Uses fair-loss links. Implements probabilistic multicast (PB1 to PB3).
 //!
 //! Cost: `fanout` messages per process reached, including the sender, and about log n / log `fanout` message delays.
 //!
 //! Model: crashes and loss reduce the effective fanout.
 //!
-//! Limitations: the broadcast is not atomic. With a fixed fanout f, it misses a fraction s of the processes, where s =
+//! Limitations: the multicast is not atomic. With a fixed fanout f, it misses a fraction s of the processes, where s =
 //! e^(-f(1-s)), or about 6% for f = 3. It reaches all processes only if the fanout is well above ln n. A restarted
 //! process forgets its delivered messages, so it can deliver them again.
 
@@ -21,7 +21,7 @@ use super::data::Data;
 use super::fanout::Fanout;
 use super::seen_cache::SeenCache;
 use super::targets::send_to_random_peers;
-use crate::broadcast::{Broadcast, Multicast, Probabilistic};
+use crate::multicast::{Multicast, MulticastPort, Probabilistic};
 
 /// The push gossip layer of one process.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -53,7 +53,7 @@ impl<P> Push<P> {
 }
 
 impl<P: Payload> Protocol for Push<P> {
-    type Offers = Multicast<P, Probabilistic>;
+    type Offers = MulticastPort<P, Probabilistic>;
     type Needs = Link<Data<P>, FairLoss>;
     type Timer = Never;
     type Disk = ();
@@ -61,7 +61,7 @@ impl<P: Payload> Protocol for Push<P> {
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         match event {
             Event::Boot(boot) => self.ids.boot(boot.incarnation),
-            Event::Request(Broadcast(payload)) => {
+            Event::Request(Multicast(payload)) => {
                 let id = self.ids.next(fx.me());
                 self.on_update(Data { id, payload }, fx);
             }
@@ -104,7 +104,7 @@ impl ProtocolSpec for PushSettings {
         source: "Eugster et al. 2004",
         layers: &["Push"],
     };
-    type Port = Multicast<Text, Probabilistic>;
+    type Port = MulticastPort<Text, Probabilistic>;
     type Message = Data<Text>;
     type Links = FairLoss;
 
@@ -139,7 +139,7 @@ fn round(number: f64) -> u32 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::broadcast::Deliver;
+    use crate::multicast::Deliver;
     use sim_core::kernel::test_harness::TestHarness;
 
     fn data(origin: u32) -> Data<u8> {
@@ -185,7 +185,7 @@ mod tests {
             origin: NodeId(0),
             payload: 7,
         });
-        let effects = harness.boot().request(Broadcast(7)).effects();
+        let effects = harness.boot().request(Multicast(7)).effects();
         assert_eq!(effects, [delivered, send_effect(2, data(0))]);
     }
 }

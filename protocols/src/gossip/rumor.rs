@@ -1,7 +1,7 @@
 //! Rumor mongering, a complex epidemic. A process spreads a hot rumor until it has made too many unnecessary contacts,
 //! and then loses interest.
 //!
-//! Source: Demers et al. 1987, §1.4. Uses fair-loss links. Implements probabilistic broadcast (PB1 to PB3).
+//! Source: Demers et al. 1987, §1.4. Uses fair-loss links. Implements probabilistic multicast (PB1 to PB3).
 //!
 //! Cost: one contact per round for each infective process (one that has a hot rumor). In pull mode, all other processes
 //! make contacts too. With a traffic of m messages per process, the residue (the fraction of processes that the rumor
@@ -10,7 +10,7 @@
 //! Model: rounds on accurate clocks, with message delays below a third of a round. Crashes and loss only increase the
 //! residue.
 //!
-//! Limitations: the broadcast is not atomic, because processes eventually lose interest, which leaves a residue. A
+//! Limitations: the multicast is not atomic, because processes eventually lose interest, which leaves a residue. A
 //! restarted process forgets its delivered rumors, so it can deliver them again.
 //!
 //! # Loss of interest
@@ -32,7 +32,7 @@ use super::data::Data;
 use super::rounds::{ContactMode, RoundSettings, RoundTimer, Rounds};
 use super::targets::random_peer;
 use crate::MAX_COUNT;
-use crate::broadcast::{Broadcast, Multicast, Probabilistic};
+use crate::multicast::{Multicast, MulticastPort, Probabilistic};
 use crate::seen::SeenSet;
 
 /// The choice between the blind and feedback variants of Demers et al.
@@ -129,7 +129,7 @@ impl<P> RumorMongering<P> {
 }
 
 impl<P: Payload> Protocol for RumorMongering<P> {
-    type Offers = Multicast<P, Probabilistic>;
+    type Offers = MulticastPort<P, Probabilistic>;
     type Needs = Link<RumorMessage<P>, FairLoss>;
     type Timer = RoundTimer;
     type Disk = ();
@@ -140,7 +140,7 @@ impl<P: Payload> Protocol for RumorMongering<P> {
                 self.ids.boot(boot.incarnation);
                 self.schedule_round(fx);
             }
-            Event::Request(Broadcast(payload)) => {
+            Event::Request(Multicast(payload)) => {
                 let id = self.ids.next(fx.me());
                 self.on_rumor(Data { id, payload }, fx);
             }
@@ -299,7 +299,7 @@ impl ProtocolSpec for RumorMongeringSpec {
         source: "Demers et al. 1987",
         layers: &["RumorMongering"],
     };
-    type Port = Multicast<Text, Probabilistic>;
+    type Port = MulticastPort<Text, Probabilistic>;
     type Message = RumorMessage<Text>;
     type Links = FairLoss;
 
@@ -397,7 +397,7 @@ mod tests {
     fn rumor_is_spread_from_next_round() {
         let mut harness = push_harness(LossOfInterest::ResettingCounter, 1);
         harness.advance(SimDuration::from_millis(300));
-        let effects = harness.request(Broadcast(7)).effects();
+        let effects = harness.request(Multicast(7)).effects();
         assert_eq!(
             effects[1..],
             [Effect::Arm(
@@ -444,7 +444,7 @@ mod tests {
     fn counter_resets_or_accumulates() {
         let sent_per_round = |loss_of_interest| {
             let mut harness = push_harness(loss_of_interest, 2);
-            harness.request(Broadcast(7)).effects();
+            harness.request(Multicast(7)).effects();
             [true, false, true, true, true]
                 .map(|already_known| run_round(&mut harness, already_known))
         };
@@ -461,7 +461,7 @@ mod tests {
     #[test]
     fn coin_is_tossed_after_each_unnecessary_round() {
         let mut harness = push_harness(LossOfInterest::Coin, 5);
-        harness.request(Broadcast(7)).effects();
+        harness.request(Multicast(7)).effects();
         assert!(run_round(&mut harness, false) && run_round(&mut harness, true));
         // The rumor survives the first coin toss but not the second.
         harness
@@ -522,7 +522,7 @@ mod tests {
             from: NodeId(from),
             msg: RumorMessage::Request,
         };
-        harness.request(Broadcast(7)).effects();
+        harness.request(Multicast(7)).effects();
         assert_eq!(
             harness.indication(request(1)).effects(),
             [],

@@ -5,10 +5,10 @@
 //! Lynch and Shvartsman 1997 for multiple writers; Cachin, Guerraoui and Rodrigues, chapter 4 (Read-Impose
 //! Write-Majority, Read-Impose Write-Consult-Majority).
 //!
-//! * Requires perfect links. Provides an atomic register.
+//! * Requires reliable links. Provides an atomic register.
 //! * Cost: 4(n−1) messages and four message delays per operation. A single-writer write, or a read without write-back,
 //!   takes 2(n−1) messages and two delays.
-//! * Fault model: crash-recovery with stable storage. A majority must eventually stay up. Perfect links do not
+//! * Fault model: crash-recovery with stable storage. A majority must eventually stay up. Reliable links do not
 //!   guarantee delivery to a process that crashes, so a replica announces its restart, and the others resend their
 //!   requests.
 //! * Limitations: an operation blocks while no quorum is available. If read and write quorums do not overlap (R + W ≤
@@ -199,7 +199,7 @@ impl<V, Q> QuorumRegister<V, Q> {
     }
 }
 
-impl<V: Payload, Q: AtLeast<Perfect>> Protocol for QuorumRegister<V, Q> {
+impl<V: Payload, Q: AtLeast<Reliable>> Protocol for QuorumRegister<V, Q> {
     type Offers = Register<V, Atomic>;
     type Needs = Link<QuorumMessage<V>, Q>;
     type Timer = Never;
@@ -234,7 +234,7 @@ impl<V: Payload, Q: AtLeast<Perfect>> Protocol for QuorumRegister<V, Q> {
     }
 }
 
-impl<V: Payload, Q: AtLeast<Perfect>> QuorumRegister<V, Q> {
+impl<V: Payload, Q: AtLeast<Reliable>> QuorumRegister<V, Q> {
     fn on_message(&mut self, from: NodeId, msg: QuorumMessage<V>, fx: &mut impl Effects<Self>) {
         match msg {
             QuorumMessage::Query(phase_id) => {
@@ -303,7 +303,7 @@ fn quorum_size(quorum: Option<u32>, nodes: u32) -> u32 {
 }
 
 /// Client side: the phases of a read or write.
-impl<V: Payload, Q: AtLeast<Perfect>> QuorumRegister<V, Q> {
+impl<V: Payload, Q: AtLeast<Reliable>> QuorumRegister<V, Q> {
     /// Starts the next pending operation, if there is one.
     fn start_next_operation(&mut self, fx: &mut impl Effects<Self>) {
         match self.pending.front().cloned() {
@@ -406,7 +406,7 @@ impl ProtocolSpec for QuorumSettings {
     };
     type Port = Register<Text, Atomic>;
     type Message = QuorumMessage<Text>;
-    type Links = Perfect;
+    type Links = Reliable;
 
     fn fault_tolerance(&self, nodes: u32) -> Option<FaultTolerance> {
         let majority = FaultTolerance::majority(nodes);
@@ -439,7 +439,7 @@ mod tests {
     use super::*;
     use sim_core::kernel::test_harness::TestHarness;
 
-    type Replica = QuorumRegister<char, Perfect>;
+    type Replica = QuorumRegister<char, Reliable>;
     type Message = QuorumMessage<char>;
 
     const SETTINGS: QuorumSettings = QuorumSettings {

@@ -33,12 +33,12 @@ pub struct Capacity {
     #[setting(forfeits = EXECUTION_PROPERTIES)]
     pub queue_limit: u32,
     /// CPU time per call. Default: zero.
-    #[setting(vary = [Uniform("0s", "20ms")])]
+    #[setting(vary = [Uniform(min: "0s", max: "20ms")])]
     pub cpu: Option<Sampler>,
     /// I/O time per call, during which the call holds a thread but no core. Default: zero.
     ///
     /// The I/O wait follows the CPU phase.
-    #[setting(vary = [Uniform("0s", "20ms")])]
+    #[setting(vary = [Uniform(min: "0s", max: "20ms")])]
     pub io: Option<Sampler>,
 }
 

@@ -1,4 +1,6 @@
 //! Declares the delay distributions, which several fields share.
+//!
+//! Their arguments are named. The name is optional if a distribution has one required argument: `Fixed("1ms")`.
 
 use crate::syntax::choices::{OptionParser, options};
 use crate::syntax::diagnostic::{Code, Diagnostic};
@@ -18,22 +20,22 @@ options! {
     }
     /// Constant delay
     "Fixed(\"10ms\")" => |f| {
-        f.positional();
+        f.shorthand();
         Delay::Fixed(f.field("delay", time(), "Constant delay"))
     },
     /// Uniform distribution between a minimum and a maximum
-    "Uniform(\"1ms\", \"5ms\")" => |f| {
-        f.positional();
-        Delay::Uniform {
-            min: f.field("min", time(), "Minimum delay"),
-            max: f.field("max", time(), "Maximum delay"),
-        }
+    "Uniform(min: \"1ms\", max: \"5ms\")" => |f| Delay::Uniform {
+        min: f.field("min", time(), "Minimum delay"),
+        max: f.field("max", time(), "Maximum delay"),
     },
     /// Exponential distribution: mostly short delays, occasionally long ones
-    "Exponential(mean: \"10ms\", max: \"1s\")" => |f| Delay::Exponential {
-        mean: f.field("mean", time(), "Mean before clamping"),
-        min: parse_min(f),
-        max: parse_max(f),
+    "Exponential(mean: \"10ms\", max: \"1s\")" => |f| {
+        f.shorthand();
+        Delay::Exponential {
+            mean: f.field("mean", time(), "Mean before clamping"),
+            min: parse_min(f),
+            max: parse_max(f),
+        }
     },
     /// Normal (Gaussian) distribution
     "Normal(mean: \"50ms\", sd: \"10ms\")" => |f| Delay::Normal {
@@ -57,7 +59,7 @@ options! {
     },
     /// Uniform choice from a list of measured delays
     "Empirical([\"1ms\", \"1ms\", \"2ms\", \"40ms\"])" => |f| {
-        f.positional();
+        f.shorthand();
         let doc = "Measured delays. Each entry is equally likely, so repeating a value increases its weight.";
         Delay::Empirical(f.field("delays", list(time()).required(), doc).into())
     },
@@ -79,7 +81,7 @@ fn parse_max(f: &mut Fields<'_>) -> Option<SimDuration> {
     )
 }
 
-/// Returns a parser for a delay distribution, such as `Uniform("1ms", "5ms")`.
+/// Returns a parser for a delay distribution, such as `Uniform(min: "1ms", max: "5ms")`.
 #[must_use]
 pub fn delay_distribution() -> Constructor<fn(&mut Fields<'_>) -> Delay> {
     DISTRIBUTIONS.form_with(parse_delay)
@@ -112,9 +114,17 @@ fn parse_delay(f: &mut Fields<'_>) -> Delay {
 pub(super) fn write_delay(delay: &Delay) -> RonValue {
     let time = to_quoted_ron::<SimDuration>;
     let (name, mut fields, max) = match delay {
-        Delay::Fixed(delay) => return RonValue::tuple("Fixed", [time(delay)]),
-        Delay::Uniform { min, max } => return RonValue::tuple("Uniform", [min, max].map(time)),
-        Delay::Empirical(delays) => return RonValue::tuple("Empirical", [RonValue::texts(delays)]),
+        Delay::Fixed(delay) => ("Fixed", vec![("delay", time(delay))], &None),
+        Delay::Uniform { min, max } => (
+            "Uniform",
+            vec![("min", time(min)), ("max", time(max))],
+            &None,
+        ),
+        Delay::Empirical(delays) => (
+            "Empirical",
+            vec![("delays", RonValue::texts(delays))],
+            &None,
+        ),
         Delay::Exponential { mean, min, max } => {
             let fields = vec![("mean", time(mean)), ("min", time(min))];
             ("Exponential", fields, max)

@@ -19,7 +19,7 @@ use sim_core::sim::FaultDuration;
 
 options! {
     DISKS: DiskAfterCrash = {
-        example_template: "faults: [Crash(node: 0, at: \"1s\", restart: \"2s\", disk: ..)]",
+        example_template: "faults: [Crash(node: 0, at: \"1s\", until: \"2s\", disk: ..)]",
     }
     /// The disk keeps its contents
     "Durable" => DiskAfterCrash::Durable,
@@ -36,7 +36,7 @@ pub fn fault_kinds() -> impl Iterator<Item = (&'static str, FaultInfo)> {
 
 /// Returns whether the field `name` ends or interrupts a fault.
 pub(crate) fn is_fault_end_field(name: &str) -> bool {
-    matches!(name, "for" | "flap") || fault_kinds().any(|(_, info)| info.end.field() == Some(name))
+    matches!(name, "until" | "for" | "flap")
 }
 
 /// Parses the `faults` list.
@@ -196,7 +196,7 @@ fn parse_disk_after_crash(f: &mut Fields<'_>, end: FaultDuration) -> DiskAfterCr
     let doc = "State of the disk after the crash. Default: `Durable`.";
     let disks = DISKS.form_with(|f| *DISKS.value_of(f.name()));
     let explicit_disk = f.optional("disk", disks, doc);
-    let restarts = f.has("restart") || f.has("for");
+    let restarts = f.has("until") || f.has("for");
     if explicit_disk.is_some() && !restarts {
         let title = "`disk` has no effect because this node never restarts";
         let diagnostic = Diagnostic::error(Code::S103, f.span_of("disk"), title);

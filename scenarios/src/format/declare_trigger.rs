@@ -188,35 +188,27 @@ pub(super) fn parse_end(
     info: &FaultInfo,
     trigger: Option<&TriggerSpec>,
 ) -> (FaultDuration, Option<SimDuration>) {
-    let (name, is_required) = match info.end {
+    let (name, is_required) = ("until", info.end == FaultEnd::Required);
+    let (doc, duration_doc) = match info.end {
         FaultEnd::Never => return (FaultDuration::Forever, None),
-        FaultEnd::Required(name) => (name, true),
-        FaultEnd::Optional(name) => (name, false),
-    };
-    let (doc, duration_doc) = match name {
-        "restart" => (
+        FaultEnd::Restart => (
             "Restart time, measured from the start of the run",
             "Downtime before the node restarts",
         ),
-        "heal" => (
+        FaultEnd::Heal => (
             "Time at which the partition heals, measured from the start of the run",
             "Duration of the partition",
         ),
-        _ => (
+        FaultEnd::Required | FaultEnd::Optional => (
             "End time, measured from the start of the run. With `every`, the time at which the fault stops repeating.",
             "Duration of the fault",
         ),
     };
-    for other in ["restart", "heal", "until"] {
-        if other != name {
-            f.suggest_for_alias(other, name);
-        }
-    }
     let errors_before = f.cx.diagnostic_count();
     let until = f.optional(name, time(), doc);
     let duration = f.optional("for", time(), duration_doc);
     let is_valid = f.cx.diagnostic_count() == errors_before && !f.is_describing();
-    let repeats = name == "until" && f.has("every") && f.has("for");
+    let repeats = info.end.can_repeat() && f.has("every") && f.has("for");
     if is_valid && f.has(name) && f.has("for") && !repeats {
         report_conflict(f, name, "for", "a fault can have only one end");
     } else if let Some(until) = until.filter(|_| is_valid) {
@@ -245,10 +237,7 @@ pub(super) fn parse_repeat_period(
     trigger: Option<&TriggerSpec>,
     end: FaultDuration,
 ) -> Option<SimDuration> {
-    if !matches!(
-        info.end,
-        FaultEnd::Required("until") | FaultEnd::Optional("until")
-    ) {
+    if !info.end.can_repeat() {
         return None;
     }
     let doc = "Period at which the fault repeats, until `until` or the end of the run";

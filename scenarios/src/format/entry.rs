@@ -27,7 +27,7 @@ pub enum LinkGuarantee {
     FairLoss,
     /// A message that is sent once is delivered infinitely often (2.2).
     Stubborn,
-    /// Messages are neither lost nor duplicated (2.3, perfect links).
+    /// Messages are neither lost nor duplicated (2.3, reliable links).
     Reliable,
     /// Reliable even if the receiver crashes and recovers (2.4).
     Logged,

@@ -19,7 +19,7 @@ use crate::syntax::scalars::{
 };
 use crate::syntax::source_span::SourceSpan;
 use crate::syntax::units::{Offset, format_size};
-use FaultEnd::{Never, Optional, Required};
+use FaultEnd::{Heal, Never, Optional, Required, Restart};
 use FaultStart::{AtStart, AtTime, OnTrigger, OptionalTrigger, Simultaneous};
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::random::{Delay, Probability};
@@ -100,9 +100,9 @@ impl FaultDefinition {
         if let Some((name, value)) = self.trigger.as_ref().map(TriggerSpec::to_field) {
             fault.set(name, value);
         }
-        match (self.end, self.kind.info().end.field()) {
-            (FaultDuration::Forever, _) | (_, None) => {}
-            (FaultDuration::Until(at), Some(name)) => at.write(name, &mut fault),
+        match (self.end, self.kind.info().end) {
+            (FaultDuration::Forever, _) | (_, Never) => {}
+            (FaultDuration::Until(at), _) => at.write("until", &mut fault),
             (FaultDuration::For(length) | FaultDuration::Recurring(length), _) => {
                 length.write("for", &mut fault)
             }
@@ -121,7 +121,7 @@ declare_keywords! {
         example_template: "faults: [..]",
     }
     /// A node crashes, either permanently or until it restarts from its disk
-    Crash("Crash(node: 0, at: \"5ms\", for: \"1s\")", timing(OnTrigger, Optional("restart"))) {
+    Crash("Crash(node: 0, at: \"5ms\", for: \"1s\")", timing(OnTrigger, Restart)) {
         /// Nodes to crash
         node: NodeSet = fault_targets(),
         /// State of the disks after the crash. It is parsed after the timing, because it requires a restart.
@@ -158,7 +158,7 @@ declare_keywords! {
         until: Option<SimDuration> = optional(time()),
     }
     /// A node stops processing events temporarily, and incoming events are queued
-    Pause("Pause(node: 1, at: \"2ms\", for: \"500ms\")", timing(OnTrigger, Required("until"))) {
+    Pause("Pause(node: 1, at: \"2ms\", for: \"500ms\")", timing(OnTrigger, Required)) {
         /// Nodes to pause. Their incoming events are queued.
         node: NodeSet = fault_targets(),
         /// Order in which queued events are processed after the pause
@@ -205,7 +205,7 @@ declare_keywords! {
         to: NodeSet = nodes().or(NodeSet::All),
     }
     /// Every disk write takes time
-    SlowDisk("SlowDisk(node: All, latency: Uniform(\"1ms\", \"20ms\"))", ONGOING) {
+    SlowDisk("SlowDisk(node: All, latency: Uniform(min: \"1ms\", max: \"20ms\"))", ONGOING) {
         /// Nodes with slow disks
         node: NodeSet = fault_targets(),
         /// Latency of one write
@@ -261,7 +261,7 @@ declare_keywords! {
         by: Offset = signed_time(),
     }
     /// Nodes in different groups cannot communicate
-    Partition("Partition(groups: [0..=3, 4..=7], at: \"1s\", heal: \"3s\")", PARTITION) {
+    Partition("Partition(groups: [0..=3, 4..=7], at: \"1s\", until: \"3s\")", PARTITION) {
         /// At least two groups. Nodes that are in no group are unaffected.
         groups: Vec<NodeSet> => parse_groups,
         /// Alternate between partitioned and connected while the fault is active
@@ -278,7 +278,7 @@ declare_keywords! {
     }
     /// Two halves of the cluster can reach one bridge node, but not each other
     /// Requires at least 3 nodes.
-    Bridge("Bridge(node: 4, at: \"1s\", heal: \"3s\")", PARTITION) {
+    Bridge("Bridge(node: 4, at: \"1s\", until: \"3s\")", PARTITION) {
         /// Node that both halves can reach
         node: NodeId = node(),
         /// Alternate between partitioned and connected while the fault is active
@@ -286,12 +286,12 @@ declare_keywords! {
     }
     /// Every node can reach a majority, but no two nodes reach the same majority
     /// The nodes form a ring, and each can reach only its nearest neighbors. Requires at least 4 nodes.
-    MajorityRing("MajorityRing(at: \"1s\", heal: \"3s\")", PARTITION) {
+    MajorityRing("MajorityRing(at: \"1s\", until: \"3s\")", PARTITION) {
         /// Alternate between partitioned and connected while the fault is active
         flap: Option<Flap> = flap(),
     }
     /// A node is disconnected from all other nodes
-    Isolate("Isolate(node: 2, at: \"0s\", heal: \"4s\", flap: (down: \"300ms\", up: \"200ms\"))", PARTITION) {
+    Isolate("Isolate(node: 2, at: \"0s\", until: \"4s\", flap: (down: \"300ms\", up: \"200ms\"))", PARTITION) {
         /// Nodes to isolate
         node: NodeSet = fault_targets(),
         /// Alternate between partitioned and connected while the fault is active
@@ -467,24 +467,24 @@ pub enum FaultStart {
     AtStart,
 }
 
-/// The ways in which a kind of fault can end.
+/// The ways in which a kind of fault can end. An end is either a time in `until` or a duration in `for`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FaultEnd {
-    /// Requires an end: either a time in the named field, or a duration in `for`.
-    Required(&'static str),
-    /// Takes an optional end: either a time in the named field, or a duration in `for`.
-    Optional(&'static str),
+    /// Requires an end, and can repeat.
+    Required,
+    /// Takes an optional end, and can repeat.
+    Optional,
+    /// Takes an optional end, at which the node restarts.
+    Restart,
+    /// Takes an optional end, at which the partition heals.
+    Heal,
     /// Never ends.
     Never,
 }
 
 impl FaultEnd {
-    /// Returns the name of the field that holds the end time, if the fault can end.
-    pub(super) const fn field(self) -> Option<&'static str> {
-        match self {
-            FaultEnd::Required(name) | FaultEnd::Optional(name) => Some(name),
-            FaultEnd::Never => None,
-        }
+    pub(super) const fn can_repeat(self) -> bool {
+        matches!(self, Required | Optional)
     }
 }
 
@@ -498,9 +498,9 @@ pub struct FaultInfo {
 }
 
 /// An optional trigger and an optional end. By default, the fault lasts for the whole run.
-const ONGOING: FaultInfo = timing(OptionalTrigger, Optional("until"));
+const ONGOING: FaultInfo = timing(OptionalTrigger, Optional);
 
-const PARTITION: FaultInfo = timing(Simultaneous, Optional("heal"));
+const PARTITION: FaultInfo = timing(Simultaneous, Heal);
 
 const fn timing(start: FaultStart, end: FaultEnd) -> FaultInfo {
     FaultInfo { start, end }

@@ -194,6 +194,9 @@ impl Scenario {
     pub fn resolved_with_files(&self, sources: &Sources) -> io::Result<(String, Vec<BundledFile>)> {
         let files = RefCell::new(BTreeMap::new());
         let name = |file: &FileReference| {
+            if let Some(directory) = file.directory() {
+                return directory.display().to_string();
+            }
             let name = format!("files/{}", file.unique_name());
             files
                 .borrow_mut()

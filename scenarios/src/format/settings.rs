@@ -15,6 +15,7 @@ use super::declare_delay::delay_distribution;
 use super::nodes::{NodeSet, node, nodes};
 use crate::syntax::diagnostic::{Code, Diagnostic};
 use crate::syntax::fields::{FieldContext, FieldType, Fields};
+use crate::syntax::file_form::directory;
 use crate::syntax::forms::{Constructor, Form, Leaf, Map, list, structure};
 use crate::syntax::message_text::closest_match;
 use crate::syntax::overrides::Node;
@@ -44,6 +45,10 @@ impl Reader for Fields<'_> {
             Kind::Duration => field.leaf(time(), parse),
             Kind::PositiveDuration => field.leaf(positive_time(), parse),
             Kind::SignedDuration => field.evaluated_leaf(signed_time()),
+            Kind::Directory => {
+                let form = directory(field.fields.cx.directory());
+                field.form(form, |it| Value::new(it.directory().unwrap_or_default()))
+            }
             Kind::Node => field.leaf(node(), |text| parse(text).map(NodeId)),
             Kind::NodeSet => field.evaluated_leaf(nodes()),
             Kind::Text => {

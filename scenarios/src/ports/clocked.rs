@@ -3,13 +3,13 @@
 use sim_core::kernel::text::Text;
 use spec::clock::property::{assertable, checker};
 use spec::clock::{AnyTime, Clocked, Request};
-use spec::multicast::{BestEffort, Broadcast, Multicast};
+use spec::multicast::{BestEffort, Multicast, MulticastPort};
 
 use super::build_property_specs;
 use crate::format::{Fields, Variation, node, text};
 use crate::port_spec::{PortSpec, PropertySpec};
 
-type Unclocked = Multicast<Text, BestEffort>;
+type Unclocked = MulticastPort<Text, BestEffort>;
 
 impl PortSpec for Clocked<Text, AnyTime, BestEffort> {
     const OPERATIONS: &'static [&'static str] = &["Multicast", "Send", "Local"];
@@ -40,9 +40,9 @@ impl PortSpec for Clocked<Text, AnyTime, BestEffort> {
     }
 
     fn nth_request(request: &Request<Text>, n: u64) -> Request<Text> {
-        let numbered = |text: &Text| Unclocked::nth_request(&Broadcast(text.clone()), n).0;
+        let numbered = |text: &Text| Unclocked::nth_request(&Multicast(text.clone()), n).0;
         match request {
-            Request::Multicast(Broadcast(text)) => Request::Multicast(Broadcast(numbered(text))),
+            Request::Multicast(Multicast(text)) => Request::Multicast(Multicast(numbered(text))),
             Request::Send(to, text) => Request::Send(*to, numbered(text)),
             Request::Local(text) => Request::Local(numbered(text)),
         }

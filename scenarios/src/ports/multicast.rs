@@ -2,13 +2,13 @@
 
 use sim_core::kernel::text::Text;
 use spec::multicast::property::{DeliveryLatency, Dissemination, Guarantees, assertable, checker};
-use spec::multicast::{Broadcast, Multicast};
+use spec::multicast::{Multicast, MulticastPort};
 
 use super::{build_property_specs, is_guaranteed};
 use crate::format::{Fields, Variation, text};
 use crate::port_spec::{MetricSpec, PortSpec, PropertySpec};
 
-impl<G: Guarantees> PortSpec for Multicast<Text, G> {
+impl<G: Guarantees> PortSpec for MulticastPort<Text, G> {
     const OPERATIONS: &'static [&'static str] = &["Multicast"];
     const SAMPLE_OPERATIONS: &'static [Variation] =
         &[Variation::of(&[r#"Multicast("extra {n}")"#])];
@@ -16,17 +16,17 @@ impl<G: Guarantees> PortSpec for Multicast<Text, G> {
     const HAS_DELIVERY_METRIC: bool = true;
     const CROSS_NODE_PROPERTIES: &'static [&'static str] = &["total_order", "consistency"];
 
-    fn read(operation: &mut Fields<'_>) -> Option<Broadcast<Text>> {
+    fn read(operation: &mut Fields<'_>) -> Option<Multicast<Text>> {
         if operation.name() != "Multicast" {
             return None;
         }
         operation.positional();
         let payload = operation.field("payload", text(), "Message payload");
-        Some(Broadcast(Text::from(payload.as_str())))
+        Some(Multicast(Text::from(payload.as_str())))
     }
 
-    fn nth_request(Broadcast(payload): &Broadcast<Text>, n: u64) -> Broadcast<Text> {
-        Broadcast(Text::from(
+    fn nth_request(Multicast(payload): &Multicast<Text>, n: u64) -> Multicast<Text> {
+        Multicast(Text::from(
             format!("{} {}", payload.as_str(), n + 1).as_str(),
         ))
     }

@@ -192,7 +192,7 @@ fn link_config(layer: LinkLayerSpec) -> LinkConfig {
             },
             max_messages: DEFAULT_MAX_BACKLOG,
         }),
-        LinkLayerSpec::Reliable(retries) => LinkConfig::Perfect(retransmission(retries)),
+        LinkLayerSpec::Reliable(retries) => LinkConfig::Reliable(retransmission(retries)),
         LinkLayerSpec::Logged(retries) => LinkConfig::Logged(retransmission(retries)),
         LinkLayerSpec::Fifo(retries) => LinkConfig::Fifo(retransmission(retries)),
         LinkLayerSpec::Authenticated(retries) => LinkConfig::Authenticated(retransmission(retries)),

@@ -76,7 +76,7 @@ codes! {
         "Protocols, operations, delay distributions, faults and variants are selected by name. The message lists \
             the valid names, and `stormglass list` describes them.",
         "network: (latency: Unifrom(\"1ms\", \"5ms\")),",
-        "network: (latency: Uniform(\"1ms\", \"5ms\")),",
+        "network: (latency: Uniform(min: \"1ms\", max: \"5ms\")),",
     S103:
         "missing required field",
         "Most fields have a default. A scenario requires a name, nodes and a protocol. A fault requires a target \

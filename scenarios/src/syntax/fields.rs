@@ -36,8 +36,6 @@ pub struct Fields<'r> {
     /// Whether the value was already reported as not being a struct. Suppresses missing-field errors.
     pub(crate) suppress_errors: bool,
     pub(crate) declared_fields: Vec<&'static str>,
-    /// Common wrong field names, each with the correct name to suggest. For example, `heal` maps to `restart`.
-    pub(crate) aliases: Vec<(&'static str, &'static str)>,
     pub(crate) resolved: Vec<(&'static str, RonValue)>,
 }
 
@@ -141,7 +139,7 @@ impl<'r> Fields<'r> {
         self.cx.is_describing()
     }
 
-    /// Declares that the arguments are positional, as in `Uniform("1ms", "5ms")`. They are matched in declaration
+    /// Declares that the arguments are positional, as in `Send(1, "hello")`. They are matched in declaration
     /// order.
     pub fn positional(&mut self) {
         self.positional = true;
@@ -151,11 +149,6 @@ impl<'r> Fields<'r> {
     /// `Pool(size: 10)`. Call this before the first field.
     pub fn shorthand(&mut self) {
         self.allows_shorthand = true;
-    }
-
-    /// Registers `name` as the field to suggest if the input uses the unknown field `other`.
-    pub(crate) fn suggest_for_alias(&mut self, other: &'static str, name: &'static str) {
-        self.aliases.push((other, name));
     }
 
     /// Reports a diagnostic from the caller's own validation.
@@ -180,7 +173,6 @@ impl<'r> Fields<'r> {
             allows_shorthand: false,
             suppress_errors: false,
             declared_fields: Vec::new(),
-            aliases: Vec::new(),
             resolved: Vec::new(),
         }
     }

@@ -15,7 +15,7 @@ pub(super) const LENGTH_MAX: u64 = 256 << 20;
 /// The file that marks a directory as an unpacked bundle.
 pub const BUNDLE_MANIFEST: &str = "stormglass.json";
 
-/// A scenario's reference to a file.
+/// A scenario's reference to a file or a directory.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct FileReference {
     /// The path as written, relative to the scenario's directory.
@@ -29,6 +29,8 @@ pub struct FileReference {
 pub(super) enum FileLocation {
     /// A file on disk.
     Disk(PathBuf),
+    /// A directory, whose content is not part of the scenario.
+    Directory(PathBuf),
     /// A built-in file, stored among the sources under this name.
     BuiltIn(String),
 }
@@ -44,8 +46,24 @@ impl FileReference {
     pub(crate) fn path_from(&self, directory: &Path) -> String {
         match &self.location {
             FileLocation::Disk(path) => relative_path(directory, path),
+            FileLocation::Directory(_) => {
+                let path = relative_path(directory, &self.directory().unwrap_or_default());
+                if path.is_empty() {
+                    ".".to_owned()
+                } else {
+                    path
+                }
+            }
             FileLocation::BuiltIn(name) => name.clone(),
         }
+    }
+
+    /// Returns the absolute path if this is a reference to a directory.
+    pub(crate) fn directory(&self) -> Option<PathBuf> {
+        let FileLocation::Directory(path) = &self.location else {
+            return None;
+        };
+        Some(dunce::canonicalize(path).unwrap_or_else(|_| path.clone()))
     }
 
     /// Returns a unique file name that keeps the original extension.
@@ -57,7 +75,9 @@ impl FileReference {
     /// Reads the file again.
     pub(crate) fn reread(&self, sources: &Sources) -> io::Result<String> {
         let (text, name) = match &self.location {
-            FileLocation::Disk(path) => (read_text_file(path), path.display().to_string()),
+            FileLocation::Disk(path) | FileLocation::Directory(path) => {
+                (read_text_file(path), path.display().to_string())
+            }
             FileLocation::BuiltIn(name) => {
                 let text = sources.text_by_name(name).map(str::to_owned);
                 (

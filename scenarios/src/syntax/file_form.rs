@@ -34,6 +34,23 @@ pub(crate) fn file() -> Leaf<LoadedFile> {
     })
 }
 
+/// Returns a form for the path of a directory, relative to `base`. The default is `base`.
+pub(crate) fn directory(base: &Path) -> Leaf<FileReference> {
+    let base = Path::new(".").join(base);
+    let reference = move |source_path: String| FileReference {
+        location: FileLocation::Directory(base.join(&source_path)),
+        source_path,
+        digest: 0,
+    };
+    let (default, ron) = (reference(".".to_owned()), |it: &FileReference| {
+        RonValue::File(it.clone())
+    });
+    Leaf::new("string", default.clone(), ron, move |field, raw| {
+        field.read_string(raw).map(&reference)
+    })
+    .or(default)
+}
+
 /// Reads a built-in file or a file relative to the scenario. Reports an error and returns `None` on failure.
 fn read(field: FieldContext<'_, '_>, source_path: String) -> Option<LoadedFile> {
     let (sources, path) = (

@@ -2,7 +2,7 @@
 
 pub(crate) use sim_core::kernel::text::is_printable;
 
-/// Former scenario keywords, with one `old new` pair per line.
+/// Former scenario keywords and common synonyms, with one `old new` pair per line.
 const RENAMED: &str = include_str!("renamed.txt");
 
 /// Returns the candidate to suggest for the unknown `name`. If `name` is a renamed keyword and its new name is a

@@ -117,6 +117,11 @@ impl RonValue {
     /// Formats the value on one line, omitting default fields. If the line is too long, also elides long lists.
     pub(crate) fn to_brief_line(&self) -> String {
         let mut brief = self.without_defaults();
+        if let RonValue::Struct(_, fields) = &mut brief {
+            fields.retain(
+                |(_, value)| !matches!(value, RonValue::File(file) if file.source_path == "."),
+            );
+        }
         if brief.to_line().len() > WIDTH
             && let RonValue::Struct(_, fields) = &mut brief
         {
@@ -161,7 +166,12 @@ impl RonValue {
         match self {
             RonValue::Default(value) => value.without_defaults(),
             RonValue::Struct(name, fields) => {
-                let explicit = fields.iter().filter(|(_, value)| !value.is_default());
+                // A default path depends on the scenario's location, so a copy elsewhere must state it.
+                let is_path =
+                    |value: &RonValue| matches!(value.without_defaults(), RonValue::File(_));
+                let explicit = fields
+                    .iter()
+                    .filter(|(_, value)| !value.is_default() || is_path(value));
                 let explicit: Vec<_> = explicit
                     .map(|(key, value)| (*key, value.without_defaults()))
                     .collect();

@@ -130,7 +130,7 @@ mod tests {
     use core::marker::PhantomData;
 
     use super::super::id::NodeId;
-    use super::super::port::Perfect;
+    use super::super::port::Reliable;
     use super::super::test_harness::TestHarness;
     use super::*;
 
@@ -139,8 +139,8 @@ mod tests {
     struct Echo<M>(PhantomData<fn() -> M>);
 
     impl<M: Payload> Protocol for Echo<M> {
-        type Offers = Link<M, Perfect>;
-        type Needs = Link<M, Perfect>;
+        type Offers = Link<M, Reliable>;
+        type Needs = Link<M, Reliable>;
         type Timer = char;
         type Disk = ();
 

@@ -62,7 +62,7 @@ pub mod prelude {
     pub use super::interposer::Interposer;
     pub use super::port::{
         Arrival, AtLeast, Authenticated, FairLoss, Fifo, Group, Guarantee, Ind, Link, Logged, Net,
-        Payload, Perfect, Port, Req, Silent, Stubborn, Transmit,
+        Payload, Port, Reliable, Req, Silent, Stubborn, Transmit,
     };
     pub use super::protocol::{Effect, Effects, Emit, Event, Node, Protocol};
     pub use super::protocol_spec::{

@@ -217,46 +217,50 @@ pub struct FairLoss;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Stubborn;
 
-/// Perfect links (CGR module 2.3). Every message between correct processes is delivered exactly once.
+/// Reliable delivery.
+///
+/// A reliable link delivers every message between correct processes exactly once. CGR call it a perfect link (module
+/// 2.3). In a reliable multicast, all correct processes deliver the same set of messages (module 3.2).
+#[doc(alias = "Perfect")]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct Perfect;
+pub struct Reliable;
 
-/// Logged perfect links (CGR module 2.4). Each message is persisted before delivery, so it is delivered exactly once
+/// Logged reliable links (CGR module 2.4). Each message is persisted before delivery, so it is delivered exactly once
 /// even if the receiver crashes and recovers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Logged;
 
-/// FIFO perfect links (CGR algorithm 2.11). Messages from each sender are delivered in the order in which they were
+/// FIFO reliable links (CGR algorithm 2.11). Messages from each sender are delivered in the order in which they were
 /// sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Fifo;
 
-/// Authenticated perfect links (CGR module 2.5). No process can forge a message from a correct process.
+/// Authenticated reliable links (CGR module 2.5). No process can forge a message from a correct process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Authenticated;
 
 impl Guarantee for FairLoss {}
 impl Guarantee for Stubborn {}
-impl Guarantee for Perfect {}
+impl Guarantee for Reliable {}
 impl Guarantee for Logged {}
 impl Guarantee for Fifo {}
 impl Guarantee for Authenticated {}
 
 /// A guarantee that implies the guarantee `G`.
 ///
-/// A layer that works over any perfect link uses the bound `Q: AtLeast<Perfect>`. Stacking it on a weaker link is a
+/// A layer that works over any reliable link uses the bound `Q: AtLeast<Reliable>`. Stacking it on a weaker link is a
 /// compile error.
 pub trait AtLeast<G: Guarantee>: Guarantee {}
 
 impl<G: Guarantee> AtLeast<G> for G {}
 impl AtLeast<FairLoss> for Stubborn {}
-impl AtLeast<FairLoss> for Perfect {}
+impl AtLeast<FairLoss> for Reliable {}
 impl AtLeast<FairLoss> for Logged {}
 impl AtLeast<FairLoss> for Fifo {}
 impl AtLeast<FairLoss> for Authenticated {}
-impl AtLeast<Perfect> for Logged {}
-impl AtLeast<Perfect> for Fifo {}
-impl AtLeast<Perfect> for Authenticated {}
+impl AtLeast<Reliable> for Logged {}
+impl AtLeast<Reliable> for Fifo {}
+impl AtLeast<Reliable> for Authenticated {}
 
 /// A port without requests or indications, for protocols that start on their own and report nothing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

@@ -25,7 +25,7 @@
 //!
 //! const PERIOD: SimDuration = SimDuration::from_millis(100);
 //!
-//! /// Broadcasts a numbered heartbeat once per period.
+//! /// Multicasts a numbered heartbeat once per period.
 //! #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 //! struct Heartbeats {
 //!     count: u64,

@@ -137,6 +137,8 @@ impl<S: ProtocolSpec, P> Layers<S> for P where
 pub struct ExternalProgram {
     /// The path or name of the executable.
     pub path: String,
+    /// The working directory, at which a relative `path` starts.
+    pub directory: std::path::PathBuf,
     /// Whether the program runs in virtual time. A run in real time cannot be repeated.
     pub is_reproducible: bool,
 }

@@ -3,8 +3,8 @@
 
 use std::fmt;
 
-use protocols::broadcast::property::{Guarantees, checker};
-use protocols::broadcast::{Basic, Broadcast, Eager, Multicast, Originator};
+use protocols::multicast::property::{Guarantees, checker};
+use protocols::multicast::{Basic, Multicast, Eager, MulticastPort, Originator};
 use protocols::consensus::raft::{Raft, ReadMode, Settings};
 use protocols::gossip::{Fanout, Push};
 use protocols::link::AssumedLink;
@@ -56,7 +56,7 @@ pub fn run(load: Load, check_properties: bool) -> Sample {
         Load::Eager { nodes } => {
             let program = |_| {
                 Eager::<u32>::new(Originator::Immediate, None)
-                    .over(Basic::<_, Perfect>::new())
+                    .over(Basic::<_, Reliable>::new())
                     .over(AssumedLink::new())
             };
             let build = || Sim::new(setup(nodes, ms(1, 10)), program);
@@ -64,7 +64,7 @@ pub fn run(load: Load, check_properties: bool) -> Sample {
                 if check_properties {
                     attach_checkers(&mut sim, nodes);
                 }
-                sim.request(SimDuration::ZERO, NodeId(0), Broadcast(7));
+                sim.request(SimDuration::ZERO, NodeId(0), Multicast(7));
                 finish(&mut sim)
             })
         }
@@ -75,7 +75,7 @@ pub fn run(load: Load, check_properties: bool) -> Sample {
                 if check_properties {
                     attach_checkers(&mut sim, nodes);
                 }
-                sim.request(SimDuration::ZERO, NodeId(0), Broadcast(7));
+                sim.request(SimDuration::ZERO, NodeId(0), Multicast(7));
                 finish(&mut sim)
             })
         }
@@ -143,7 +143,7 @@ fn with_leader(nodes: u32, commands: u32) -> Setup {
 /// Attaches a checker for each property that the protocol's port guarantees.
 fn attach_checkers<P, G>(sim: &mut Sim<'_, P>, nodes: u32)
 where
-    P: Node<Offers = Multicast<u32, G>>,
+    P: Node<Offers = MulticastPort<u32, G>>,
     G: Guarantees,
 {
     for property in G::GUARANTEED {

@@ -2,7 +2,7 @@
 
 use spec::consensus::{Consensus, Uniform};
 use spec::messaging::{self, Messaging};
-use spec::multicast::{Multicast, Reliable};
+use spec::multicast::{MulticastPort, Reliable};
 use spec::publish_subscribe;
 use spec::replicated_log::ReplicatedLog;
 use spec::rpc::Rpc;
@@ -21,9 +21,9 @@ use sim_core::sim::{AnyEngine, PropertyVerdict};
 /// Stubs for the protocols that the scenario library uses most. The stubs parse the same operations, properties and
 /// metrics as the real protocols, which would be slow to compile with fuzzing instrumentation.
 pub static REGISTRY: [&dyn RegistryEntry; 10] = [
-    &Stub::of::<Multicast<Text, Reliable>>("BestEffortMulticast"),
-    &Stub::of::<Multicast<Text, Reliable>>("EagerMulticast"),
-    &Stub::of::<Multicast<Text, Reliable>>("PushGossip"),
+    &Stub::of::<MulticastPort<Text, Reliable>>("BestEffortMulticast"),
+    &Stub::of::<MulticastPort<Text, Reliable>>("EagerMulticast"),
+    &Stub::of::<MulticastPort<Text, Reliable>>("PushGossip"),
     &Stub::of::<messaging::MessagingCluster<Messaging>>("PartitionedLog"),
     &Stub::of::<Consensus<Text, Uniform>>("Paxos"),
     &Stub::of::<messaging::MessagingCluster<Messaging>>("Queue"),

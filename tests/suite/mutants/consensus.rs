@@ -70,7 +70,7 @@ fn violations_for_bug(bug: Bug, crash: Option<Fault>) -> Vec<&'static str> {
     let mut sim = Sim::new(setup, |_| {
         Mutant(bug)
             .over(Paxos::new(settings))
-            .over(AssumedLink::<_, Perfect>::new())
+            .over(AssumedLink::<_, Reliable>::new())
     });
     for (node, value) in [(0, 1), (2, 2)] {
         let proposal = Propose(value);

@@ -8,12 +8,12 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt::Display;
 use std::rc::Rc;
 
-use protocols::broadcast::{Basic, BestEffort, Broadcast, Deliver};
 use protocols::clock::{
     AnyClock, Clock, ClockKind, Clocked, HybridClock, HybridTime, Indication, Timed, Timestamp,
     Timestamping,
 };
 use protocols::link::{AssumedLink, IdentityLink};
+use protocols::multicast::{Basic, BestEffort, Deliver, Multicast};
 use protocols::replication::{
     LastWriterWins, Register, RegisterOperation, Reply, TimestampKind as RegisterStamping,
 };
@@ -110,23 +110,23 @@ struct StampedEvent<T> {
     past: BTreeSet<usize>,
 }
 
-/// Computes happens-before for the indications. Payloads are unique, and no two broadcasts of a process have the same
+/// Computes happens-before for the indications. Payloads are unique, and no two multicasts of a process have the same
 /// timestamp.
 fn causal_history<P: Payload, T: Timestamp>(
     indicated: &[(NodeId, Indication<P, T>)],
 ) -> Vec<StampedEvent<T>> {
     let mut last: BTreeMap<NodeId, usize> = BTreeMap::new();
-    let mut broadcasts: BTreeMap<(NodeId, &T), usize> = BTreeMap::new();
+    let mut multicasts: BTreeMap<(NodeId, &T), usize> = BTreeMap::new();
     let mut events: Vec<StampedEvent<T>> = Vec::new();
     for (index, (node, indicated)) in indicated.iter().enumerate() {
         let cause = match indicated {
-            Indication::Broadcast(timed) => {
-                broadcasts.insert((*node, &timed.at), index);
+            Indication::Multicast(timed) => {
+                multicasts.insert((*node, &timed.at), index);
                 None
             }
             Indication::Delivered {
                 message, sent_at, ..
-            } => Some(broadcasts[&(message.origin, sent_at)]),
+            } => Some(multicasts[&(message.origin, sent_at)]),
             _ => unreachable!("the workload should only multicast"),
         };
         let previous = last.insert(*node, index);
@@ -180,11 +180,11 @@ fn compare_orders<T: Timestamp>(events: &[StampedEvent<T>]) -> OrderComparison {
 fn compare_clock_kind(nodes: u32, kind: ClockKind) -> OrderComparison {
     let mut sim = Sim::new(setup(nodes), |_| {
         Timestamping::<_, u32, BestEffort>::new(AnyClock::new(kind))
-            .over(IdentityLink::new().beside(Basic::<_, Perfect>::new()))
+            .over(IdentityLink::new().beside(Basic::<_, Reliable>::new()))
             .over(AssumedLink::new())
     });
     for (at, node, payload) in random_requests(nodes, 5) {
-        sim.request(at, node, Request::Multicast(Broadcast(payload)));
+        sim.request(at, node, Request::Multicast(Multicast(payload)));
     }
     let recorder = PortRecorder::new();
     let recorded = Rc::clone(&recorder.0);
@@ -201,7 +201,7 @@ fn compare_clock_kind(nodes: u32, kind: ClockKind) -> OrderComparison {
     assert_eq!(
         indicated.len(),
         (5 * nodes * (nodes + 1)) as usize,
-        "every broadcast and delivery should be indicated"
+        "every multicast and delivery should be indicated"
     );
     compare_orders(&causal_history(&indicated))
 }
@@ -297,7 +297,7 @@ impl HlcNode {
             });
         } else {
             let timestamp = self.clock.tick(me, wall);
-            fx.indicate(Indication::Broadcast(Timed {
+            fx.indicate(Indication::Multicast(Timed {
                 at: timestamp,
                 payload: pt,
             }));
@@ -378,7 +378,7 @@ fn published_hybrid_clocks_stay_close_to_physical_ones() {
 
         let clock_lead = |(_, indicated): &(NodeId, Indication<i64, HybridTime>)| {
             let pt = match indicated {
-                Indication::Broadcast(timed) => timed.payload,
+                Indication::Multicast(timed) => timed.payload,
                 Indication::Delivered { message, .. } => message.payload,
                 _ => unreachable!("the workload should only multicast"),
             };
@@ -435,7 +435,7 @@ struct WriteHistory {
 
 fn run_writes(nodes: u32) -> WriteHistory {
     let mut sim = Sim::new(setup(nodes), |_| {
-        LastWriterWins::<u32, Perfect>::new(RegisterStamping::VersionVector)
+        LastWriterWins::<u32, Reliable>::new(RegisterStamping::VersionVector)
             .over(AssumedLink::new())
     });
     for (at, node, value) in random_requests(nodes, 8) {

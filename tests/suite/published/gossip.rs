@@ -3,13 +3,13 @@
 use std::ops::Range;
 use std::thread;
 
-use protocols::broadcast::property::{DeliveryLatency, Dissemination};
-use protocols::broadcast::{Broadcast, Multicast, Probabilistic};
 use protocols::gossip::{
     AntiEntropy, AntiEntropySettings, ContactMode, Data, ExchangeMode, Fanout, FeedbackMode,
     LossOfInterest, Push, RoundModel, Rounds, RumorMongering, RumorSettings,
 };
 use protocols::link::AssumedLink;
+use protocols::multicast::property::{DeliveryLatency, Dissemination};
+use protocols::multicast::{Multicast, MulticastPort, Probabilistic};
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::property::{CheckResult, MeasuredValue};
 use sim_core::kernel::random::Delay;
@@ -116,8 +116,8 @@ fn epidemic(outcome: &SimOutcome, nodes: u32) -> Epidemic {
     }
 }
 
-/// Runs one broadcast with the given network delay and round limit.
-fn run_broadcast<P>(
+/// Runs one multicast with the given network delay and round limit.
+fn run_multicast<P>(
     seed: u64,
     nodes: u32,
     delay: SimDuration,
@@ -125,13 +125,13 @@ fn run_broadcast<P>(
     node: impl Fn(NodeId) -> P,
 ) -> SimOutcome
 where
-    P: Node<Offers = Multicast<u8, Probabilistic>>,
+    P: Node<Offers = MulticastPort<u8, Probabilistic>>,
 {
     let mut sim = Sim::new(cluster(seed, nodes, delay, rounds), node);
     sim.request(
         SimDuration::ZERO,
         sender_for_seed(seed, nodes),
-        Broadcast(7),
+        Multicast(7),
     );
     sim.watch(
         Box::new(Dissemination::new(nodes, Some(PERIOD))),
@@ -174,7 +174,7 @@ fn run_rumor_mongering(
         RumorMongering::new(settings, Rounds::new(PERIOD, round_model)).over(AssumedLink::new())
     };
     epidemic(
-        &run_broadcast(seed, NODE_COUNT, delay, rounds, node),
+        &run_multicast(seed, NODE_COUNT, delay, rounds, node),
         NODE_COUNT,
     )
 }
@@ -334,7 +334,7 @@ fn run_anti_entropy(seed: u64, nodes: u32, contact: ContactMode, rounds: u64) ->
             let rounds = Rounds::new(PERIOD, RoundModel::Snapshot);
             AntiEntropy::new(settings, rounds).over(AssumedLink::new())
         };
-        let outcome = run_broadcast(seed, nodes, SimDuration::from_millis(1), rounds, node);
+        let outcome = run_multicast(seed, nodes, SimDuration::from_millis(1), rounds, node);
         epidemic(&outcome, nodes)
     };
     let result = run_for_rounds(rounds);
@@ -472,7 +472,7 @@ fn asynchronous_spread_time(seed: u64, nodes: u32, contact: ContactMode) -> f64 
     sim.request(
         SimDuration::ZERO,
         sender_for_seed(seed, nodes),
-        Broadcast(7_u8),
+        Multicast(7_u8),
     );
     sim.watch(Box::new(DeliveryLatency::new(nodes)), SimDuration::MAX);
     let outcome = sim.run();
@@ -553,7 +553,7 @@ fn run_push_gossip(seed: u64, fanout: Fanout, loss: &str) -> (u32, u64) {
     sim.request(
         SimDuration::ZERO,
         sender_for_seed(seed, NODE_COUNT),
-        Broadcast(7),
+        Multicast(7),
     );
     let counters = sim.run().counters;
     let reached_nodes =

@@ -33,7 +33,7 @@ fn is_stale(seed: u64, nodes: u32, read: u32, write: u32) -> bool {
         single_writer: true,
         targets: RequestTargets::Quorum,
     };
-    let program = |_| QuorumRegister::<char, Perfect>::new(settings).over(AssumedLink::new());
+    let program = |_| QuorumRegister::<char, Reliable>::new(settings).over(AssumedLink::new());
     let mut sim = Sim::new(setup(nodes, seed), program);
     sim.request(SimDuration::ZERO, NodeId(0), RegisterOperation::Write('a'));
     // Every node is the reader equally often.
@@ -85,7 +85,7 @@ fn run_ben_or(seed: u64, nodes: u32, proposal: impl Fn(u32) -> Bit) -> u64 {
         max_faulty: None,
         bug: None,
     };
-    let program = |_| BenOr::<Perfect>::new(settings).over(AssumedLink::new());
+    let program = |_| BenOr::<Reliable>::new(settings).over(AssumedLink::new());
     let mut sim = Sim::new(setup(nodes, seed), program);
     for node in 0..nodes {
         sim.request(SimDuration::ZERO, NodeId(node), Propose(proposal(node)));

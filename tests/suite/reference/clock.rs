@@ -31,7 +31,7 @@ pub fn check(h: &History, info: &PropertyInfo) -> Option<Verdict> {
     let is_send_of =
         |a: &Event<ClockIndication>, b: &Event<ClockIndication>| match (&a.value, &b.value) {
             (
-                Indication::Broadcast(timed) | Indication::Sent(timed),
+                Indication::Multicast(timed) | Indication::Sent(timed),
                 Indication::Delivered {
                     message, sent_at, ..
                 }

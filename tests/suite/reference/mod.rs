@@ -55,7 +55,7 @@ use spec::detector::{Accurate, Detector};
 use spec::exclusion::Exclusion;
 use spec::group::GroupCommunication;
 use spec::lease::Lease;
-use spec::multicast::{BestEffort, Multicast};
+use spec::multicast::{BestEffort, MulticastPort};
 use spec::register::Register;
 use spec::replicated_log::ReplicatedLog;
 use spec::shared_memory::SharedMemory;
@@ -126,7 +126,7 @@ const REFERENCES: &[Reference] = &[
         "characterizes_causality",
         clock::check,
     ),
-    reference::<Multicast<Text, BestEffort>>("multicast", "no_duplication", multicast::check),
+    reference::<MulticastPort<Text, BestEffort>>("multicast", "no_duplication", multicast::check),
     reference::<Consensus<Text, Uniform>>("consensus", "UC1", consensus::check::<Text>),
     reference::<Consensus<Bit, Randomized>>("binary consensus", "RC1", consensus::check::<Bit>),
     reference::<AtomicCommit>("atomic commit", "NBAC1", consensus::check_commit),

@@ -1,4 +1,4 @@
-//! Broadcast (Cachin, Guerraoui and Rodrigues, chapter 3 and section 6.1).
+//! Multicast (Cachin, Guerraoui and Rodrigues, chapter 3 and section 6.1).
 
 use std::collections::BTreeSet;
 
@@ -6,7 +6,7 @@ use scenarios::run::EncodedObservation;
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::property::PropertyInfo;
 use sim_core::kernel::text::Text;
-use spec::multicast::{Broadcast, Deliver};
+use spec::multicast::{Deliver, Multicast};
 
 use super::history::{Verdict::*, *};
 
@@ -19,35 +19,35 @@ pub fn check(h: &History, info: &PropertyInfo) -> Option<Verdict> {
 pub fn check_deliveries(
     h: &History,
     info: &PropertyInfo,
-    requests: &[Event<Broadcast<Text>>],
+    requests: &[Event<Multicast<Text>>],
     deliveries: &[Event<Message>],
 ) -> Option<Verdict> {
-    let broadcasts = requests.iter().map(|Event { point, value }| Event {
+    let multicasts = requests.iter().map(|Event { point, value }| Event {
         point: *point,
         value: Deliver {
             origin: point.node,
             payload: value.0.clone(),
         },
     });
-    let broadcasts = &broadcasts.collect::<Vec<_>>()[..];
-    let broadcasts_of = |m: &Message| points(broadcasts, |c| c.value == *m);
-    let broadcasts_by = |origin: NodeId, index| {
-        points(events_before(broadcasts, index), |c| c.node == origin).len()
+    let multicasts = &multicasts.collect::<Vec<_>>()[..];
+    let multicasts_of = |m: &Message| points(multicasts, |c| c.value == *m);
+    let multicasts_by = |origin: NodeId, index| {
+        points(events_before(multicasts, index), |c| c.node == origin).len()
     };
     let deliveries_of = |m: &Message, node| {
         h.without_replays(&points(deliveries, |d| d.node == node && d.value == *m))
     };
-    // The k-th delivery of a message belongs to its k-th broadcast. A node that joined late may have missed earlier
-    // broadcasts.
+    // The k-th delivery of a message belongs to its k-th multicast. A node that joined late may have missed earlier
+    // multicasts.
     let kth_delivery = |m: &Message, k: usize, node| {
-        let (broadcasts, deliveries) = (broadcasts_of(m), deliveries_of(m, node));
-        let first_as_member = broadcasts
+        let (multicasts, deliveries) = (multicasts_of(m), deliveries_of(m, node));
+        let first_as_member = multicasts
             .iter()
             .position(|c| h.is_correct_since(node, c.index))
             .unwrap_or(0);
         let caught_up = deliveries
             .iter()
-            .filter(|d| broadcasts.get(first_as_member).is_some_and(|c| *d < c))
+            .filter(|d| multicasts.get(first_as_member).is_some_and(|c| *d < c))
             .count();
         deliveries
             .get(k.checked_sub(first_as_member.saturating_sub(caught_up))?)
@@ -55,15 +55,15 @@ pub fn check_deliveries(
     };
     // Returns the index of a delivery among identical deliveries, or `None` if it is a replay or a duplicate.
     let number = |d: &Event<Message>| {
-        let count = broadcasts_of(&d.value)
+        let count = multicasts_of(&d.value)
             .iter()
             .filter(|c| c.index < d.index)
             .count();
         (0..count.max(1)).find(|k| kth_delivery(&d.value, *k, d.node) == Some(d.point))
     };
     Some(match info.name {
-        "validity" => all(broadcasts, |c| {
-            let k = broadcasts_of(&c.value)
+        "validity" => all(multicasts, |c| {
+            let k = multicasts_of(&c.value)
                 .iter()
                 .filter(|other| other.index < c.index)
                 .count();
@@ -79,7 +79,7 @@ pub fn check_deliveries(
         "no_duplication" => always(deliveries, |d| {
             let count = |points: Vec<Point>| points.iter().filter(|p| p.index <= d.index).count();
             let is_duplicated =
-                |m: &Message| count(deliveries_of(m, d.node)) > count(broadcasts_of(m)).max(1);
+                |m: &Message| count(deliveries_of(m, d.node)) > count(multicasts_of(m)).max(1);
             if !h.is_byzantine(d.value.origin, d.index) {
                 return !is_duplicated(&d.value);
             }
@@ -92,12 +92,12 @@ pub fn check_deliveries(
                 .iter()
                 .map(|m| count(deliveries_of(m, d.node)))
                 .sum();
-            total <= broadcasts_by(d.value.origin, d.index)
+            total <= multicasts_by(d.value.origin, d.index)
                 || !messages.into_iter().any(is_duplicated)
         }),
         "no_creation" | "integrity" => always(deliveries, |d| {
             h.is_byzantine(d.value.origin, d.index)
-                || events_before(broadcasts, d.index)
+                || events_before(multicasts, d.index)
                     .iter()
                     .any(|c| c.value == d.value)
         }),
@@ -109,7 +109,7 @@ pub fn check_deliveries(
             let Some(k) = number(d).filter(|_| is_checked) else {
                 return Holds;
             };
-            let sent = broadcasts_of(&d.value)
+            let sent = multicasts_of(&d.value)
                 .get(k)
                 .map_or(d.index, |c| c.index.min(d.index));
             let required = h
@@ -155,34 +155,34 @@ pub fn check_deliveries(
                 .iter()
                 .filter(is_checked)
                 .map(|e| &e.value.payload);
-            payloads.collect::<BTreeSet<_>>().len() <= broadcasts_by(d.value.origin, d.index).max(1)
+            payloads.collect::<BTreeSet<_>>().len() <= multicasts_by(d.value.origin, d.index).max(1)
         }),
         "fifo_order" | "causal_order" | "total_order" => {
-            let deliveries = broadcasts.iter().map(|c| {
+            let deliveries = multicasts.iter().map(|c| {
                 let delivery_at = |node| {
                     matching_response(
                         c.point,
-                        &broadcasts_of(&c.value),
+                        &multicasts_of(&c.value),
                         &deliveries_of(&c.value, node),
                     )
                 };
                 h.nodes().into_iter().map(delivery_at).collect()
             });
-            check_order(h, info.name, broadcasts, &deliveries.collect::<Vec<_>>())
+            check_order(h, info.name, multicasts, &deliveries.collect::<Vec<_>>())
         }
         _ => return None,
     })
 }
 
-/// Checks an ordering property. `deliveries[broadcast][node]` is the delivery of a broadcast at a node.
+/// Checks an ordering property. `deliveries[multicast][node]` is the delivery of a multicast at a node.
 fn check_order(
     h: &History,
     name: &str,
-    broadcasts: &[Event<Message>],
+    multicasts: &[Event<Message>],
     deliveries: &[Vec<Option<Point>>],
 ) -> Verdict {
     let pairs =
-        (0..broadcasts.len()).flat_map(|later| (0..later).map(move |earlier| (earlier, later)));
+        (0..multicasts.len()).flat_map(|later| (0..later).map(move |earlier| (earlier, later)));
     let is_order_required = |node, index| {
         h.last_fault(EncodedObservation::Recovered, node, index)
             .is_none()
@@ -202,17 +202,17 @@ fn check_order(
             });
         }
         // Direct causes suffice: if every delivery follows its direct causes, it follows the indirect ones.
-        let (cause, broadcast) = (&broadcasts[earlier], &broadcasts[later]);
+        let (cause, multicast) = (&multicasts[earlier], &multicasts[later]);
         let was_delivered =
-            deliveries[earlier][broadcast.node.index()].is_some_and(|d| d.index < broadcast.index);
-        let is_cause = cause.node == broadcast.node || name == "causal_order" && was_delivered;
+            deliveries[earlier][multicast.node.index()].is_some_and(|d| d.index < multicast.index);
+        let is_cause = cause.node == multicast.node || name == "causal_order" && was_delivered;
         !is_cause
             || by_node
                 .into_iter()
-                .all(|(cause_delivery, broadcast_delivery)| {
-                    broadcast_delivery.is_none_or(|d| {
+                .all(|(cause_delivery, multicast_delivery)| {
+                    multicast_delivery.is_none_or(|d| {
                         cause_delivery.is_some_and(|first| first < d)
-                            || ![cause.node, broadcast.node, d.node]
+                            || ![cause.node, multicast.node, d.node]
                                 .iter()
                                 .all(|node| is_order_required(*node, d.index))
                     })

@@ -5,7 +5,7 @@ use rand::{Rng, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::text::Text;
-use spec::link::{PerfectLink, RetransmissionConfig};
+use spec::link::{ReliableLink, RetransmissionConfig};
 
 use super::*;
 use crate::host::{Host, NodeContext};
@@ -336,7 +336,7 @@ fn run_through_relay(is_encrypted: bool) -> (Vec<Vec<u8>>, LoopStats) {
         let host = Host::new(me, &peers[me.index()]).drain_timeout(SimDuration::ZERO);
         if is_encrypted { host.key(secret) } else { host }
     };
-    let link = |_: &NodeContext| PerfectLink::<Text>::new(RetransmissionConfig::default());
+    let link = |_: &NodeContext| ReliableLink::<Text>::new(RetransmissionConfig::default());
     let recording = directory.path().join("recording");
     let mut receiver = host(B).recording(&recording).start(link).unwrap();
     let sender = host(A).start(link).unwrap();

@@ -5,7 +5,7 @@ use sim_core::kernel::prelude::*;
 use sim_core::kernel::text::Text;
 use spec::link::{
     AuthenticFairLoss, Authenticator, CongestionControl, DEFAULT_MAX_BACKLOG, LoggedLink,
-    PerfectLink, RetransmissionConfig, Rto,
+    ReliableLink, RetransmissionConfig, Rto,
 };
 use tempfile::TempDir;
 
@@ -49,17 +49,17 @@ fn next_indication<O: Port>(node: &mut NodeHandle<O>) -> Ind<O> {
         .expect("an indication should arrive before the timeout")
 }
 
-fn perfect_link(_: &NodeContext) -> PerfectLink<u32> {
-    PerfectLink::new(LINK)
+fn reliable_link(_: &NodeContext) -> ReliableLink<u32> {
+    ReliableLink::new(LINK)
 }
 
-/// Over a perfect link, each message is delivered exactly once in both directions, and no indications remain at
+/// Over a reliable link, each message is delivered exactly once in both directions, and no indications remain at
 /// shutdown.
 #[test]
 fn two_nodes_exchange_messages() {
     let peers = peers(2, &[]);
-    let mut node0 = host(NodeId(0), &peers, perfect_link).unwrap();
-    let mut node1 = host(NodeId(1), &peers, perfect_link).unwrap();
+    let mut node0 = host(NodeId(0), &peers, reliable_link).unwrap();
+    let mut node1 = host(NodeId(1), &peers, reliable_link).unwrap();
     let sender = node1.request_sender();
     let sender_thread = std::thread::spawn(move || {
         for number in 0..500 {
@@ -97,8 +97,8 @@ fn two_nodes_exchange_messages() {
 fn stop_completes_pending_requests() {
     let peers = peers(2, &[]);
     let node0 = Host::new(NodeId(0), &peers).drain_timeout(SimDuration::from_secs(100));
-    let node0 = node0.start(perfect_link).unwrap();
-    let node1 = host(NodeId(1), &peers, perfect_link).unwrap();
+    let node0 = node0.start(reliable_link).unwrap();
+    let node1 = host(NodeId(1), &peers, reliable_link).unwrap();
     for number in 0..100 {
         node0.request(&unicast(1, number)).unwrap();
     }
@@ -135,7 +135,7 @@ fn requests_wake_the_loop() {
 #[test]
 fn idle_loop_runs_once_per_tick() {
     let (peers, start) = (peers(2, &[]), Instant::now());
-    let mut node = host(NodeId(0), &peers, perfect_link).unwrap();
+    let mut node = host(NodeId(0), &peers, reliable_link).unwrap();
     assert!(matches!(
         node.recv_timeout(Duration::from_millis(300)),
         Ok(None)
@@ -174,7 +174,7 @@ fn node_restarts_with_persisted_state() {
     let missing = missing.start(logged_link).unwrap_err().to_string();
     assert!(missing.contains("none"), "{missing}");
     let other = Host::new(NodeId(1), &peers).state(&state, OpenMode::Existing);
-    let other = other.start(perfect_link).unwrap_err().to_string();
+    let other = other.start(reliable_link).unwrap_err().to_string();
     assert!(other.contains("n1.redb"), "{other}");
 }
 
@@ -185,7 +185,7 @@ fn messages_are_delivered_after_restoring_stale_state() {
     let dir = TempDir::new().unwrap();
     let (peers, state) = (peers(2, &[]), dir.path().join("n0.redb"));
     let copy = dir.path().join("copy.redb");
-    let mut node1 = host(NodeId(1), &peers, perfect_link).unwrap();
+    let mut node1 = host(NodeId(1), &peers, reliable_link).unwrap();
     for (incarnation, mode) in (0..).zip([OpenMode::Fresh, OpenMode::Existing, OpenMode::Existing])
     {
         if incarnation == 1 {
@@ -194,7 +194,7 @@ fn messages_are_delivered_after_restoring_stale_state() {
             std::fs::copy(&copy, &state).unwrap();
         }
         let node0 = Host::new(NodeId(0), &peers).state(&state, mode);
-        let node0 = node0.start(perfect_link).unwrap();
+        let node0 = node0.start(reliable_link).unwrap();
         node0.request(&unicast(1, incarnation)).unwrap();
         assert_eq!(next_indication(&mut node1).msg, incarnation);
         node0.stop().unwrap();
@@ -214,7 +214,7 @@ fn peers_derive_shared_keys() {
     let peers = peers(2, &public_keys);
     let authenticated_link = |context: &NodeContext| {
         let keyring = context.keys.clone().expect("the host should have a key");
-        PerfectLink::<u32, AuthenticFairLoss>::new(LINK).over(Authenticator::new(keyring))
+        ReliableLink::<u32, AuthenticFairLoss>::new(LINK).over(Authenticator::new(keyring))
     };
     let start_node = |me: u32, secret: Option<SecretKey>| {
         let host = Host::new(NodeId(me), &peers);
@@ -243,19 +243,19 @@ fn peers_derive_shared_keys() {
 #[test]
 fn configuration_errors_are_reported() {
     let peers = peers(2, &[]);
-    let unknown_node = host(NodeId(2), &peers, perfect_link).unwrap_err();
+    let unknown_node = host(NodeId(2), &peers, reliable_link).unwrap_err();
     assert_eq!(
         unknown_node.to_string(),
         "there is no node 2: the peer list has nodes 0 to 1"
     );
-    let _zero = host(NodeId(0), &peers, perfect_link).unwrap();
-    let bind_error = host(NodeId(0), &peers, perfect_link)
+    let _zero = host(NodeId(0), &peers, reliable_link).unwrap();
+    let bind_error = host(NodeId(0), &peers, reliable_link)
         .unwrap_err()
         .to_string();
     assert!(bind_error.contains("in use"), "{bind_error}");
     let key = Host::new(NodeId(1), &peers).key(SecretKey::generate().unwrap());
     assert!(matches!(
-        key.start(perfect_link),
+        key.start(reliable_link),
         Err(HostError::MissingPublicKeys)
     ));
 }
@@ -324,8 +324,8 @@ fn replay_matches_recording() {
     let dir = TempDir::new().unwrap();
     let (peers, path) = (peers(2, &[]), dir.path().join("n0.recording"));
     let node0 = Host::new(NodeId(0), &peers).recording(&path);
-    let mut node0 = node0.start(perfect_link).unwrap();
-    let node1 = host(NodeId(1), &peers, perfect_link).unwrap();
+    let mut node0 = node0.start(reliable_link).unwrap();
+    let node1 = host(NodeId(1), &peers, reliable_link).unwrap();
     for number in 0..10 {
         node0.request(&unicast(1, number)).unwrap();
         node1.request(&unicast(0, number)).unwrap();
@@ -333,10 +333,10 @@ fn replay_matches_recording() {
     }
     node0.stop().unwrap();
     let replayed = Host::new(NodeId(0), &peers)
-        .replay(&path, perfect_link)
+        .replay(&path, reliable_link)
         .unwrap();
     assert_eq!(replayed.divergence, None);
     assert!(replayed.outputs >= 20, "{}", replayed.outputs);
-    let other = Host::new(NodeId(1), &peers).replay(&path, perfect_link);
+    let other = Host::new(NodeId(1), &peers).replay(&path, reliable_link);
     assert!(matches!(other, Err(HostError::RecordingMismatch(_))));
 }

@@ -37,7 +37,7 @@ pub(super) const TERMS: [(&str, &str); 15] = [
     (
         "within",
         "`eventually agreement within 1s`: the time limit for each obligation, counted from the event that creates \
-            the obligation, such as a broadcast. If a temporary fault occurs before the deadline, the time limit \
+            the obligation, such as a multicast. If a temporary fault occurs before the deadline, the time limit \
             starts again when the fault ends. It also starts again at the global stabilization time. A fault does not \
             extend the deadline if it never fires, fires after the deadline, or recurs forever. A partition fires when \
             it blocks its first message. If an obligation was pending when the last fault ended, the report shows how \

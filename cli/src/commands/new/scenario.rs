@@ -373,7 +373,7 @@ Scenario(
     name: "NAME",
     about: "A one-line summary of this scenario.",
     seed: 1,                                     // the same seed gives the same run on any machine
-NODES    network: (latency: Uniform("1ms", "5ms")),   // also: loss: 0.1, duplicate: 0.01
+NODES    network: (latency: Uniform(min: "1ms", max: "5ms")),   // also: loss: 0.1, duplicate: 0.01
 "#;
 
 const NODES: &str = r#"    params: { "n": 5 },                          // override with -p n=7
@@ -381,7 +381,7 @@ const NODES: &str = r#"    params: { "n": 5 },                          // overr
 "#;
 
 const NO_CRASH: &str = "    faults: [
-        // Crash(node: 0, when: AfterSends(2)),  // crashes in the middle of a broadcast
+        // Crash(node: 0, when: AfterSends(2)),  // crashes in the middle of a multicast
     ],
 ";
 

@@ -12,7 +12,7 @@ pub const MANY_MESSAGES: u64 = 10_000;
 
 /// Each link and the property that it guarantees in addition to exactly-once delivery.
 pub const LINKS: [(&str, Option<&str>); 3] = [
-    ("PerfectLink", None),
+    ("ReliableLink", None),
     ("FifoLink", Some("always fifo_delivery")),
     ("AuthenticatedLink", Some("always authenticity")),
 ];

@@ -18,7 +18,7 @@ fn assert_passes_over_udp(text: &str) {
 #[test]
 fn tcp_link_delivers_in_order() {
     assert_passes_over_udp(
-        r#"Scenario(name: "connections", nodes: 2, network: (latency: Uniform("1ms", "20ms")), protocol: FifoLink, links: Tcp,
+        r#"Scenario(name: "connections", nodes: 2, network: (latency: Uniform(min: "1ms", max: "20ms")), protocol: FifoLink, links: Tcp,
             workload: [(every: "2ms", count: 50, node: 0, do: Send(1, "m"))],
             expect: ["always fifo_delivery", "always no_duplication", "deliveries == 50", "messages(Syn) > 0"],
             stop: (at: "100s"))"#,

@@ -19,7 +19,7 @@ fn without_faults(protocol: &str) -> Vec<&'static str> {
         r#"stop=(at: "100s", when: Quiescent, events: 3000)"#,
     ];
     sets.extend(match protocol {
-        "PerfectLink" => Some(r#"links=Reliable(rto: "60s")"#),
+        "ReliableLink" => Some(r#"links=Reliable(rto: "60s")"#),
         "LoggedLink" => Some(r#"links=Logged(rto: "60s")"#),
         "FifoLink" => Some(r#"links=Fifo(rto: "60s")"#),
         "AuthenticatedLink" => Some(r#"links=Authenticated(rto: "60s")"#),
@@ -43,7 +43,10 @@ fn has_fixed_message_count(scenario: &UntimedScenario) -> bool {
         (run.stop_reason == StopReason::Quiescent).then_some(run.metrics.counters.messages)
     };
     let expected = count(&simulate(r#"Fixed("2ms")"#, 0));
-    let latencies = [r#"Uniform("0s", "3s")"#, r#"Uniform("0s", "100ms")"#];
+    let latencies = [
+        r#"Uniform(min: "0s", max: "3s")"#,
+        r#"Uniform(min: "0s", max: "100ms")"#,
+    ];
     let mut schedules = latencies.iter().cycle().zip(1..=10);
     expected.is_some() && schedules.all(|(it, seed)| count(&simulate(it, seed)) == expected)
 }

@@ -139,7 +139,7 @@ impl UntimedScenario {
         let stop = format!(r#"stop=(at: "{}ns", events: 5000)"#, 10 * DURATION_MAX_NS);
         let max_delays = ["20ms", "100ms", "300ms"].iter().cycle();
         max_delays.zip(1..=30).all(|(max, seed)| {
-            let latency = format!(r#"network.latency=Uniform("0s", "{max}")"#);
+            let latency = format!(r#"network.latency=Uniform(min: "0s", max: "{max}")"#);
             let sets = [
                 &*expect,
                 &stop,

@@ -14,7 +14,7 @@ const FAULT_SCENARIOS: [&str; 14] = [
     "multicast/eager-lossy.ron",
     "links/logged-recovery.ron",
     "links/burst-loss.ron --variant bursts --set stop.at=2s",
-    "links/perfect-grid.ron",
+    "links/reliable-grid.ron",
     "links/corruption.ron",
     "links/forged-sender.ron",
     "partitions/one-way.ron",
@@ -257,7 +257,7 @@ fn non_recording_input_is_rejected() {
     }
 }
 
-const BROADCAST_SCENARIO: &str = r#"Scenario(
+const MULTICAST_SCENARIO: &str = r#"Scenario(
     name: "telling",
     nodes: 3,
     protocol: BestEffortMulticast,
@@ -280,7 +280,7 @@ fn deliveries(workspace: &TestWorkspace) -> String {
 #[test]
 fn unrecorded_outputs_of_killed_process_are_not_observed() {
     let workspace = TestWorkspace::new();
-    workspace.write("telling.ron", BROADCAST_SCENARIO);
+    workspace.write("telling.ron", MULTICAST_SCENARIO);
     let run = workspace.run(&["udp", "run", "telling.ron", "--processes"]);
     assert_eq!(run.code, Some(0), "{run:?}");
     assert_eq!(deliveries(&workspace), "3 deliveries");

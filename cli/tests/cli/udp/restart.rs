@@ -12,8 +12,8 @@ const RESTARTS: &str = r#"Scenario(
     links: Reliable,
     network: (latency: Fixed("1ms")),
     faults: [
-        Crash(node: 1, at: "20ms", restart: "40ms"),
-        Crash(node: 2, at: "20ms", restart: "40ms"),
+        Crash(node: 1, at: "20ms", until: "40ms"),
+        Crash(node: 2, at: "20ms", until: "40ms"),
     ],
     workload: [(at: "100ms", node: 0, do: Multicast("hello"))],
     expect: ["deliveries == 3", "always no_duplication"],

@@ -140,12 +140,12 @@ fn foreign_state_is_rejected() {
         74,
         &["different cluster", "`brief`", "`others`"],
     );
-    let other = SHORT_SCENARIO.replace("LoggedLink", "PerfectLink");
+    let other = SHORT_SCENARIO.replace("LoggedLink", "ReliableLink");
     node.workspace.write("other-brief.ron", &other);
     node.assert_fails(
         &["other-brief.ron"],
         74,
-        &["different program", "PerfectLink"],
+        &["different program", "ReliableLink"],
     );
 }
 

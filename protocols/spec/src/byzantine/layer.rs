@@ -435,22 +435,22 @@ mod tests {
     use sim_core::kernel::test_harness::TestHarness;
     use sim_core::kernel::text::Text;
 
-    use crate::multicast::{BestEffort, Broadcast, Deliver, Multicast};
+    use crate::multicast::{BestEffort, Deliver, Multicast, MulticastPort};
 
-    /// A correct protocol that broadcasts every request and delivers every message it receives.
+    /// A correct protocol that multicasts every request and delivers every message it receives.
     #[derive(Clone, Debug, PartialEq, Eq, Hash)]
     struct Honest;
 
     impl Protocol for Honest {
-        type Offers = Multicast<Text, BestEffort>;
-        type Needs = Link<Text, Perfect>;
+        type Offers = MulticastPort<Text, BestEffort>;
+        type Needs = Link<Text, Reliable>;
         type Timer = Never;
         type Disk = ();
 
         fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
             match event {
                 Event::Boot(_) => (),
-                Event::Request(Broadcast(payload)) => fx.send(Group::All, payload),
+                Event::Request(Multicast(payload)) => fx.send(Group::All, payload),
                 Event::Indication(Arrival { from, msg }) => fx.indicate(Deliver {
                     origin: from,
                     payload: msg,
@@ -477,8 +477,8 @@ mod tests {
         Group::One(NodeId(node))
     }
 
-    fn broadcast(harness: &mut TestHarness<Process>) -> &mut TestHarness<Process> {
-        harness.request(Broadcast(HI.into()))
+    fn multicast(harness: &mut TestHarness<Process>) -> &mut TestHarness<Process> {
+        harness.request(Multicast(HI.into()))
     }
 
     #[track_caller]
@@ -512,10 +512,10 @@ mod tests {
     fn messages_are_unchanged_without_enabled_behaviors() {
         let mut honest = TestHarness::new(Byzantine::honest(Honest));
         honest.env().adversary.active = 1;
-        assert_sends(broadcast(&mut honest), vec![(Group::All, HI)], &[], 0);
+        assert_sends(multicast(&mut honest), vec![(Group::All, HI)], &[], 0);
         let mut disabled = new_harness(vec![silent(&[])]);
         disabled.env().adversary.active = 2;
-        assert_sends(broadcast(&mut disabled), vec![(Group::All, HI)], &[], 0);
+        assert_sends(multicast(&mut disabled), vec![(Group::All, HI)], &[], 0);
         let hi = Arrival {
             from: NodeId(2),
             msg: HI.into(),
@@ -529,25 +529,25 @@ mod tests {
         let mark = &["byzantine_silent"];
         let mut some = new_harness(vec![silent(&[1, 3])]);
         assert_sends(
-            broadcast(&mut some),
+            multicast(&mut some),
             vec![(to_node(0), HI), (to_node(2), HI)],
             mark,
             1,
         );
         let mut withhold_all = new_harness(vec![silent(&[])]);
         assert_sends(
-            broadcast(&mut withhold_all),
+            multicast(&mut withhold_all),
             vec![(to_node(0), HI)],
             mark,
             1,
         );
         let mut absent = new_harness(vec![silent(&[9])]);
-        assert_sends(broadcast(&mut absent), vec![(Group::All, HI)], &[], 0);
+        assert_sends(multicast(&mut absent), vec![(Group::All, HI)], &[], 0);
         let mut selective = new_harness(vec![ByzantineBehavior::Silent {
             kinds: vec!["Data".into()],
             to: vec![],
         }]);
-        assert_sends(broadcast(&mut selective), vec![(Group::All, HI)], &[], 0);
+        assert_sends(multicast(&mut selective), vec![(Group::All, HI)], &[], 0);
     }
 
     #[test]
@@ -562,15 +562,15 @@ mod tests {
             ]
         };
         let mut half = new_harness(vec![equivocate(Some([HI, "ha!"]), &[])]);
-        assert_sends(broadcast(&mut half), split(HI, "ha!", "ha!"), mark, 1);
+        assert_sends(multicast(&mut half), split(HI, "ha!", "ha!"), mark, 1);
         let mut named = new_harness(vec![equivocate(Some([HI, "ha!"]), &[1])]);
-        assert_sends(broadcast(&mut named), split("ha!", HI, HI), mark, 1);
+        assert_sends(multicast(&mut named), split("ha!", HI, HI), mark, 1);
         let mut no_match = new_harness(vec![equivocate(Some(["ho", "ha!"]), &[])]);
-        assert_sends(broadcast(&mut no_match), vec![(Group::All, HI)], &[], 0);
+        assert_sends(multicast(&mut no_match), vec![(Group::All, HI)], &[], 0);
         // The bytes are 2, 'h', 'i'. Flipping bit 16 turns 'i' into 'h' for all targeted receivers.
         let mut bit_flip = new_harness(vec![equivocate(None, &[])]);
         assert_sends(
-            broadcast(bit_flip.choices(&[16])),
+            multicast(bit_flip.choices(&[16])),
             split(HI, "hh", "hh"),
             mark,
             1,
@@ -587,9 +587,9 @@ mod tests {
             (to_node(3), "hh"),
         ];
         // Flipping bit 0 makes the length prefix exceed the data. That message is invalid, so another bit is drawn.
-        broadcast(harness.choices(&[16, 8, 0, 16]));
+        multicast(harness.choices(&[16, 8, 0, 16]));
         assert_sends(&mut harness, sent, &["byzantine_mutated"], 1);
-        broadcast(harness.choices(&[0; 96]));
+        multicast(harness.choices(&[0; 96]));
         assert_sends(&mut harness, vec![(Group::All, HI)], &[], 0);
     }
 
@@ -611,9 +611,9 @@ mod tests {
         );
         let mark = &["byzantine_replayed"];
         let two = vec![(Group::All, HI), (Group::Others, "two")];
-        assert_sends(broadcast(harness.choices(&[0])), two, mark, 1);
+        assert_sends(multicast(harness.choices(&[0])), two, mark, 1);
         let own = vec![(Group::All, HI), (Group::Others, HI)];
-        assert_sends(broadcast(harness.choices(&[1])), own, mark, 1);
+        assert_sends(multicast(harness.choices(&[1])), own, mark, 1);
     }
 
     #[test]
@@ -625,9 +625,9 @@ mod tests {
         let more = (Group::Others, HI);
         let mut two = new_harness(vec![flood(2)]);
         let sent = vec![(Group::All, HI), more, more];
-        assert_sends(broadcast(&mut two), sent, &["byzantine_flooded"], 1);
+        assert_sends(multicast(&mut two), sent, &["byzantine_flooded"], 1);
         assert_sends(
-            broadcast(&mut new_harness(vec![flood(0)])),
+            multicast(&mut new_harness(vec![flood(0)])),
             vec![(Group::All, HI)],
             &[],
             0,
@@ -643,7 +643,7 @@ mod tests {
         ]);
         let marks = &["byzantine_silent", "byzantine_equivocated"];
         assert_sends(
-            broadcast(&mut both),
+            multicast(&mut both),
             vec![(to_node(0), HI), (to_node(3), "ha!")],
             marks,
             3,
@@ -655,6 +655,6 @@ mod tests {
             (to_node(2), "ha!"),
             (to_node(3), "ha!"),
         ];
-        assert_sends(broadcast(&mut both), sent, &["byzantine_equivocated"], 2);
+        assert_sends(multicast(&mut both), sent, &["byzantine_equivocated"], 2);
     }
 }

@@ -7,7 +7,7 @@ use macros::payload;
 use sim_core::kernel::prelude::*;
 
 use super::Timestamp;
-use crate::multicast::{Broadcast, Deliver};
+use crate::multicast::{Deliver, Multicast};
 
 /// The wire message: a payload and the timestamp of its send event.
 #[payload]
@@ -23,7 +23,7 @@ pub struct Timed<P, T> {
 #[payload]
 pub enum Request<P> {
     /// Multicasts a payload.
-    Multicast(Broadcast<P>),
+    Multicast(Multicast<P>),
     /// Sends a payload to one process.
     Send(NodeId, P),
     /// Records a local event with a label.
@@ -43,15 +43,15 @@ impl<P: fmt::Display> fmt::Display for Request<P> {
 /// An indication that reports an event together with its timestamp.
 #[payload]
 pub enum Indication<P, T> {
-    /// This process broadcast a payload with this timestamp.
-    Broadcast(Timed<P, T>),
+    /// This process multicast a payload with this timestamp.
+    Multicast(Timed<P, T>),
     /// This process delivered a message.
     Delivered {
         /// The delivered message.
         message: Deliver<P>,
         /// The timestamp of the delivery event.
         timestamp: T,
-        /// The timestamp of the corresponding broadcast event.
+        /// The timestamp of the corresponding multicast event.
         sent_at: T,
     },
     /// This process sent a payload to one process.
@@ -73,7 +73,7 @@ impl<P, T> Indication<P, T> {
     /// Returns the timestamp of the event.
     pub const fn timestamp(&self) -> &T {
         match self {
-            Indication::Broadcast(Timed { at: timestamp, .. })
+            Indication::Multicast(Timed { at: timestamp, .. })
             | Indication::Sent(Timed { at: timestamp, .. })
             | Indication::Local(Timed { at: timestamp, .. })
             | Indication::Received { timestamp, .. }
@@ -86,7 +86,7 @@ impl<P: fmt::Display, T: fmt::Display> fmt::Display for Indication<P, T> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             // The timestamp comes first, so that a truncated label still shows it.
-            Indication::Broadcast(Timed { at, payload })
+            Indication::Multicast(Timed { at, payload })
             | Indication::Sent(Timed { at, payload }) => {
                 write!(f, "{at} send {payload}")
             }
@@ -111,9 +111,9 @@ impl<P: fmt::Display, T: fmt::Display> fmt::Display for Indication<P, T> {
 /// use spec::clock::{AnyClock, AnyTime, Clock, ClockKind, Indication, Timed};
 /// use sim_core::kernel::prelude::*;
 ///
-/// // Node 0 broadcasts 7 as its first event.
+/// // Node 0 multicasts 7 as its first event.
 /// let at = AnyClock::new(ClockKind::Lamport).tick(NodeId(0), LocalTime::default);
-/// let indication: Indication<u32, AnyTime> = Indication::Broadcast(Timed { at: at.clone(), payload: 7 });
+/// let indication: Indication<u32, AnyTime> = Indication::Multicast(Timed { at: at.clone(), payload: 7 });
 /// assert_eq!(at.to_string(), "1/n0");
 /// ```
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]

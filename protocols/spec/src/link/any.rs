@@ -223,13 +223,13 @@ mod tests {
     const CONFIGS: [LinkConfig; 6] = [
         LinkConfig::PassThrough,
         LinkConfig::Stubborn(STUBBORN),
-        LinkConfig::Perfect(RETRANSMISSION),
+        LinkConfig::Reliable(RETRANSMISSION),
         LinkConfig::Logged(RETRANSMISSION),
         LinkConfig::Fifo(RETRANSMISSION),
         LinkConfig::Authenticated(RETRANSMISSION),
     ];
 
-    type TestLink = AnyLink<u8, Perfect>;
+    type TestLink = AnyLink<u8, Reliable>;
 
     fn new_harness(config: LinkConfig, me: u32) -> TestHarness<TestLink> {
         let me = NodeId(me);

@@ -9,14 +9,14 @@
 //!
 //! * Source: Cachin, Guerraoui and Rodrigues, algorithm 2.4 (Authenticate and Filter).
 //! * Requires: fair-loss links.
-//! * Provides: authenticated fair-loss links (FLL1, FLL2 and AL3). With a [`PerfectLink`] on top, the stack provides
+//! * Provides: authenticated fair-loss links (FLL1, FLL2 and AL3). With a [`ReliableLink`] on top, the stack provides
 //!   AL1 to AL3.
 //! * Cost: 16 bytes per message and no extra messages. A group send becomes one frame per receiver.
 //! * Fault model: crashes, and Byzantine processes that hold only their own keys.
-//! * Limitations: the layer does not detect replays. The perfect link drops them as duplicates, as long as it keeps its
+//! * Limitations: the layer does not detect replays. The reliable link drops them as duplicates, as long as it keeps its
 //!   receiver state.
 //!
-//! [`PerfectLink`]: super::PerfectLink
+//! [`ReliableLink`]: super::ReliableLink
 
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -31,7 +31,7 @@ use sim_core::kernel::prelude::*;
 use sim_core::kernel::random::{DrawKey, Purpose};
 use sim_core::kernel::wire::encode;
 
-use super::perfect::Upgradable;
+use super::reliable::Upgradable;
 
 /// Fair-loss links on which no process can impersonate another (FLL1, FLL2 and AL3).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -271,7 +271,7 @@ mod tests {
     use super::super::arq::{
         CongestionControl, Frame, RetransmissionConfig, Retransmit, Rto, TransmissionId,
     };
-    use super::super::perfect::PerfectLink;
+    use super::super::reliable::ReliableLink;
     use super::*;
     use alloc::format;
     use sim_core::kernel::test_harness::TestHarness;
@@ -321,7 +321,7 @@ mod tests {
         harness
     }
 
-    /// Returns the frames that `from` sends for a broadcast of `msg`, indexed by receiver.
+    /// Returns the frames that `from` sends for a multicast of `msg`, indexed by receiver.
     fn sealed_frames(from: u32, msg: u8) -> Vec<Sealed<u8>> {
         let to = Group::All;
         let sent = new_harness(from).request(Transmit { to, msg }).effects();
@@ -399,7 +399,7 @@ mod tests {
             seq: 0,
             attempt: 0,
         });
-        let mut unauthenticated = TestHarness::new(PerfectLink::<u8>::new(config));
+        let mut unauthenticated = TestHarness::new(ReliableLink::<u8>::new(config));
         unauthenticated
             .boot()
             .request(Transmit { to, msg: 7 })
@@ -409,7 +409,7 @@ mod tests {
         assert_eq!(effects_after_ack, [Effect::Disarm(Retransmit)]);
 
         let keys = Keyring::from_seed(42, NodeId(0));
-        let link = PerfectLink::<u8, _>::new(config).over(Authenticator::new(keys));
+        let link = ReliableLink::<u8, _>::new(config).over(Authenticator::new(keys));
         let mut harness = TestHarness::new(link);
         harness.boot().request(Transmit { to, msg: 7 }).effects();
         let msg = Sealed {

@@ -16,7 +16,7 @@ use super::authenticated::{AuthenticFairLoss, Authenticator, Keyring, Sealed};
 use super::batching::{Batch, BatchConfig, BatchingLink};
 use super::fifo::{FifoFrame, FifoLink};
 use super::logged::{DeliveredLog, LoggedLink};
-use super::perfect::PerfectLink;
+use super::reliable::ReliableLink;
 use super::stubborn::{StubbornConfig, StubbornLink};
 use super::tcp::{Segment, Tcp, TcpLink, TcpSettings};
 
@@ -29,13 +29,13 @@ pub enum LinkConfig {
     Batching(BatchConfig),
     /// A stubborn link, which retransmits messages periodically.
     Stubborn(StubbornConfig),
-    /// A perfect link, which uses acks, retransmission and duplicate detection.
-    Perfect(RetransmissionConfig),
-    /// A perfect link that keeps its receiver state in stable storage.
+    /// A reliable link, which uses acks, retransmission and duplicate detection.
+    Reliable(RetransmissionConfig),
+    /// A reliable link that keeps its receiver state in stable storage.
     Logged(RetransmissionConfig),
-    /// A FIFO link on top of a perfect link.
+    /// A FIFO link on top of a reliable link.
     Fifo(RetransmissionConfig),
-    /// A perfect link on top of message authentication.
+    /// A reliable link on top of message authentication.
     Authenticated(RetransmissionConfig),
     /// A link on top of TCP connections.
     Tcp(TcpSettings),
@@ -48,7 +48,7 @@ pub enum LinkConfig {
 pub enum AnyFrame<M> {
     /// A message without framing.
     Passing(M),
-    /// A frame of a stubborn, perfect or logged link.
+    /// A frame of a stubborn, reliable or logged link.
     Plain(Frame<M>),
     /// A frame of a FIFO link.
     Fifo(Frame<FifoFrame<M>>),
@@ -76,9 +76,9 @@ impl<M> AnyFrame<M> {
     }
 }
 
-type FifoStack = Stack<FifoLink<AnyMessage, Perfect>, PerfectLink<FifoFrame<AnyMessage>>>;
+type FifoStack = Stack<FifoLink<AnyMessage, Reliable>, ReliableLink<FifoFrame<AnyMessage>>>;
 type AuthenticatedStack =
-    Stack<PerfectLink<AnyMessage, AuthenticFairLoss>, Authenticator<Frame<AnyMessage>>>;
+    Stack<ReliableLink<AnyMessage, AuthenticFairLoss>, Authenticator<Frame<AnyMessage>>>;
 type TcpStack = Stack<TcpLink<AnyMessage>, Tcp<AnyMessage>>;
 
 /// One endpoint of the link that a [`LinkConfig`] selects.
@@ -87,7 +87,7 @@ pub(super) enum ConfiguredLink {
     PassThrough(AssumedLink<AnyMessage, FairLoss>),
     Batching(BatchingLink<AnyMessage>),
     Stubborn(StubbornLink<AnyMessage>),
-    Perfect(PerfectLink<AnyMessage>),
+    Reliable(ReliableLink<AnyMessage>),
     Logged(LoggedLink<AnyMessage>),
     Fifo(FifoStack),
     Authenticated(AuthenticatedStack),
@@ -101,13 +101,13 @@ impl ConfiguredLink {
             LinkConfig::PassThrough => ConfiguredLink::PassThrough(AssumedLink::new()),
             LinkConfig::Batching(config) => ConfiguredLink::Batching(BatchingLink::new(config)),
             LinkConfig::Stubborn(config) => ConfiguredLink::Stubborn(StubbornLink::new(config)),
-            LinkConfig::Perfect(config) => ConfiguredLink::Perfect(PerfectLink::new(config)),
+            LinkConfig::Reliable(config) => ConfiguredLink::Reliable(ReliableLink::new(config)),
             LinkConfig::Logged(config) => ConfiguredLink::Logged(LoggedLink::new(config)),
             LinkConfig::Fifo(config) => {
-                ConfiguredLink::Fifo(FifoLink::new(WINDOW_SIZE).over(PerfectLink::new(config)))
+                ConfiguredLink::Fifo(FifoLink::new(WINDOW_SIZE).over(ReliableLink::new(config)))
             }
             LinkConfig::Authenticated(config) => ConfiguredLink::Authenticated(
-                PerfectLink::new(config).over(Authenticator::new(keys)),
+                ReliableLink::new(config).over(Authenticator::new(keys)),
             ),
             LinkConfig::Tcp(settings) => {
                 ConfiguredLink::Tcp(TcpLink::default().over(Tcp::new(settings)))
@@ -122,7 +122,7 @@ impl ConfiguredLink {
             ConfiguredLink::PassThrough(link) => forward(link, event, fx),
             ConfiguredLink::Batching(link) => forward(link, event, fx),
             ConfiguredLink::Stubborn(link) => forward(link, event, fx),
-            ConfiguredLink::Perfect(link) => forward(link, event, fx),
+            ConfiguredLink::Reliable(link) => forward(link, event, fx),
             ConfiguredLink::Logged(link) => forward(link, event, fx),
             ConfiguredLink::Fifo(link) => forward(link, event, fx),
             ConfiguredLink::Authenticated(link) => forward(link, event, fx),
@@ -231,7 +231,7 @@ macro_rules! impl_link_variant {
 impl_link_variant!(AssumedLink<AnyMessage, FairLoss>, FairLoss, AnyMessage, AnyFrame::Passing; None; no_write);
 impl_link_variant!(BatchingLink<AnyMessage>, FairLoss, Batch<AnyMessage>, AnyFrame::Batch; Some(Retransmit); no_write);
 impl_link_variant!(StubbornLink<AnyMessage>, Stubborn, Frame<AnyMessage>, AnyFrame::Plain; Some(Retransmit); no_write);
-impl_link_variant!(PerfectLink<AnyMessage>, Perfect, Frame<AnyMessage>, AnyFrame::Plain; Some(Retransmit); no_write);
+impl_link_variant!(ReliableLink<AnyMessage>, Reliable, Frame<AnyMessage>, AnyFrame::Plain; Some(Retransmit); no_write);
 impl_link_variant!(LoggedLink<AnyMessage>, Logged, Frame<AnyMessage>, AnyFrame::Plain; Some(Retransmit); identity; identity);
 impl_link_variant!(FifoStack, Fifo, Frame<FifoFrame<AnyMessage>>, AnyFrame::Fifo; Some(Either::Right(Retransmit)); no_stack_write);
 impl_link_variant!(AuthenticatedStack, Authenticated, Sealed<Frame<AnyMessage>>, AnyFrame::Sealed; Some(Either::Left(Retransmit)); no_stack_write);

@@ -1,11 +1,11 @@
-//! A perfect link that numbers its messages and drops duplicates.
+//! A reliable link that numbers its messages and drops duplicates.
 //!
-//! This is the textbook construction. [`PerfectLink`](super::PerfectLink) provides the same guarantee with acks, and is
+//! This is the textbook construction. [`ReliableLink`](super::ReliableLink) provides the same guarantee with acks, and is
 //! a separate implementation.
 //!
 //! * Source: Cachin, Guerraoui and Rodrigues, algorithm 2.2 (Eliminate Duplicates).
 //! * Requires: stubborn links.
-//! * Provides: perfect links (PL1 to PL3).
+//! * Provides: reliable links (PL1 to PL3).
 //! * Cost: no extra messages, but the stubborn link below retransmits forever. The receiver stores a watermark and a
 //!   bounded set of higher sequence numbers per sender incarnation.
 //! * Fault model: crash-stop.
@@ -35,7 +35,7 @@ pub struct Numbered<M> {
     pub msg: M,
 }
 
-/// One endpoint of a perfect link that is built on a stubborn link.
+/// One endpoint of a reliable link that is built on a stubborn link.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct EliminateDuplicates<M> {
     incarnation: u32,
@@ -66,7 +66,7 @@ impl<M> Default for EliminateDuplicates<M> {
 }
 
 impl<M: Payload> Protocol for EliminateDuplicates<M> {
-    type Offers = Link<M, Perfect>;
+    type Offers = Link<M, Reliable>;
     type Needs = Link<Numbered<M>, Stubborn>;
     type Timer = Never;
     type Disk = ();

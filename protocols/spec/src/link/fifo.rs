@@ -1,8 +1,8 @@
 //! A FIFO link: the sender numbers its messages per receiver, and the receiver buffers those that arrive out of order.
 //!
 //! * Source: Cachin, Guerraoui and Rodrigues, algorithm 2.11 (Sequence Number).
-//! * Requires: perfect links.
-//! * Provides: FIFO perfect links (FPL1 to FPL4).
+//! * Requires: reliable links.
+//! * Provides: FIFO reliable links (FPL1 to FPL4).
 //! * Cost: no extra messages, except after a restart. Each message waits for its predecessors (head-of-line blocking).
 //! * Fault model: crash-stop in the published algorithm, extended here to crash-recovery.
 //!
@@ -110,10 +110,10 @@ const SEND_QUEUE_FULL: &str = "fifo_buffer_full";
 /// Mark: a message arrived out of order and was buffered.
 const BUFFERED: &str = "fifo_held";
 
-impl<M: Payload, Q: AtLeast<Perfect>> FifoLink<M, Q> {
+impl<M: Payload, Q: AtLeast<Reliable>> FifoLink<M, Q> {
     /// Creates a link that buffers messages up to `window - 1` positions ahead of the next expected one.
     ///
-    /// A window of 1,024 is sufficient over a [`PerfectLink`](super::PerfectLink), which never has more messages in
+    /// A window of 1,024 is sufficient over a [`ReliableLink`](super::ReliableLink), which never has more messages in
     /// flight. An assumed link has no such limit.
     #[must_use]
     pub const fn new(window: u64) -> Self {
@@ -127,7 +127,7 @@ impl<M: Payload, Q: AtLeast<Perfect>> FifoLink<M, Q> {
     }
 }
 
-impl<M: Payload, Q: AtLeast<Perfect>> Protocol for FifoLink<M, Q> {
+impl<M: Payload, Q: AtLeast<Reliable>> Protocol for FifoLink<M, Q> {
     type Offers = Link<M, Fifo>;
     type Needs = Link<FifoFrame<M>, Q>;
     type Timer = Never;
@@ -162,7 +162,7 @@ impl<M: Payload, Q: AtLeast<Perfect>> Protocol for FifoLink<M, Q> {
     }
 }
 
-impl<M: Payload, Q: AtLeast<Perfect>> FifoLink<M, Q> {
+impl<M: Payload, Q: AtLeast<Reliable>> FifoLink<M, Q> {
     fn outgoing(&mut self, to: NodeId, me: NodeId) -> &mut OutgoingStream<M> {
         let incarnation = self.incarnation;
         // A process that has never restarted receives every peer's `Restarted` announcement, so it can assume that a
@@ -285,7 +285,7 @@ mod tests {
     use super::*;
     use sim_core::kernel::test_harness::TestHarness;
 
-    type TestLink = FifoLink<u8, Perfect>;
+    type TestLink = FifoLink<u8, Reliable>;
 
     const PEER: NodeId = NodeId(1);
 

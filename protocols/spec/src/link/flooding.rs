@@ -300,7 +300,7 @@ mod tests {
 
     use super::*;
 
-    type Layer = Flooding<u8, Perfect>;
+    type Layer = Flooding<u8, Reliable>;
 
     fn flood(origin: u32, seq: u32, to: Group, ttl: Ttl) -> Flooded<u8> {
         let origin = NodeId(origin);
@@ -383,11 +383,11 @@ mod tests {
     #[test]
     fn exhausted_ttl_stops_forwarding() {
         let mut origin = new_harness(Ttl::Hops(0));
-        let broadcast = Transmit {
+        let multicast = Transmit {
             to: Group::All,
             msg: 7,
         };
-        assert_eq!(origin.request(broadcast).effects(), [deliver_effect(0)]);
+        assert_eq!(origin.request(multicast).effects(), [deliver_effect(0)]);
 
         let mut next = new_harness(Ttl::Unlimited);
         let last = flood(1, 0, Group::All, Ttl::Hops(1));
@@ -472,7 +472,7 @@ mod tests {
         });
         let own = flood(0, 0, Group::All, Ttl::Unlimited);
         assert_eq!(recovered.indication(from(1, own.clone())).effects(), []);
-        let broadcast = Transmit {
+        let multicast = Transmit {
             to: Group::All,
             msg: 7,
         };
@@ -484,7 +484,7 @@ mod tests {
             ..own
         };
         assert_eq!(
-            recovered.request(broadcast).effects(),
+            recovered.request(multicast).effects(),
             [deliver_effect(0), send_effect(Group::Neighbors, restarted)]
         );
     }
@@ -542,14 +542,14 @@ mod tests {
             }
         }
 
-        /// Broadcasts from node 0 and delivers all copies. `next(n)` selects which of the `n` copies in flight arrives
+        /// Multicasts from node 0 and delivers all copies. `next(n)` selects which of the `n` copies in flight arrives
         /// next.
         fn run(mut self, mut next: impl FnMut(usize) -> usize) -> TestNetwork {
-            let broadcast = Transmit {
+            let multicast = Transmit {
                 to: Group::All,
                 msg: 7,
             };
-            self.harnesses[0].request(broadcast);
+            self.harnesses[0].request(multicast);
             self.apply_effects(NodeId(0));
             while !self.in_flight.is_empty() {
                 let index = next(self.in_flight.len());

@@ -1,10 +1,10 @@
-//! A perfect link for the crash-recovery model. It writes each message to stable storage before delivering it.
+//! A reliable link for the crash-recovery model. It writes each message to stable storage before delivering it.
 //!
 //! * Source: Cachin, Guerraoui and Rodrigues, algorithm 2.3 (Log Delivered), with the acks and bounded receiver state
-//!   of [`PerfectLink`].
+//!   of [`ReliableLink`].
 //! * Requires: fair-loss links.
-//! * Provides: logged perfect links (LPL1 to LPL3).
-//! * Cost: the same as [`PerfectLink`], plus one disk write per delivery, before the indication and the ack.
+//! * Provides: logged reliable links (LPL1 to LPL3).
+//! * Cost: the same as [`ReliableLink`], plus one disk write per delivery, before the indication and the ack.
 //! * Fault model: crash-recovery. The sender's state is volatile, because LPL1 applies only to senders that never
 //!   crash.
 //!
@@ -12,7 +12,7 @@
 //! The layer above may therefore receive that message once per incarnation. The textbook algorithm is similar: it
 //! passes the entire log to the layer above.
 //!
-//! [`PerfectLink`]: super::PerfectLink
+//! [`ReliableLink`]: super::ReliableLink
 
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;
@@ -67,7 +67,7 @@ impl<M: Payload> Disk for DeliveredLog<M> {
     }
 }
 
-/// One endpoint of a logged perfect link.
+/// One endpoint of a logged reliable link.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct LoggedLink<M> {
     arq: Arq<M>,

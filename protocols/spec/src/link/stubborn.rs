@@ -2,7 +2,7 @@
 //!
 //! * Source: Cachin, Guerraoui and Rodrigues, algorithm 2.1 (Retransmit Forever).
 //! * Requires: fair-loss links.
-//! * Provides: stubborn links (SL1 and SL2). Duplicates are delivered; a perfect link on top removes them.
+//! * Provides: stubborn links (SL1 and SL2). Duplicates are delivered; a reliable link on top removes them.
 //! * Cost: one transmission per interval for every message ever sent, so the link never becomes idle. Delivery takes
 //!   one message delay if the first copy arrives.
 //! * Fault model: crash-stop, with any number of crashes.

@@ -1,6 +1,6 @@
 //! Multicast to all processes: the broadcast abstractions of Cachin, Guerraoui and Rodrigues (CGR), chapter 3.
 //!
-//! Every multicast uses the [`Broadcast`] request and the [`Deliver`] indication, so one workload can drive all of
+//! Every multicast uses the [`Multicast`] request and the [`Deliver`] indication, so one workload can drive all of
 //! them. The guarantee is a type parameter of the port. A stronger guarantee includes the properties of the weaker
 //! ones.
 
@@ -8,6 +8,6 @@ mod port;
 pub mod property;
 
 pub use port::{
-    BestEffort, Broadcast, ByzantineReliable, CausalOrder, Consistent, Deliver, FifoOrder,
-    Multicast, Probabilistic, Reliable, TotalOrder, Uniform,
+    BestEffort, ByzantineReliable, CausalOrder, Consistent, Deliver, FifoOrder, Multicast,
+    MulticastPort, Probabilistic, Reliable, TotalOrder, Uniform,
 };

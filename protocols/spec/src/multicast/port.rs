@@ -7,14 +7,15 @@ use sim_core::kernel::prelude::*;
 
 /// A request to broadcast a payload to all processes, including the sender: `<beb, Broadcast | m>`.
 #[payload]
+#[doc(alias = "Broadcast")]
 #[display("Multicast {_0}")]
-pub struct Broadcast<P>(pub P);
+pub struct Multicast<P>(pub P);
 
-/// An indication that delivers a broadcast message: `<beb, Deliver | p, m>`.
+/// An indication that delivers a multicast message: `<beb, Deliver | p, m>`.
 #[payload]
 #[display("{payload} from {origin}")]
 pub struct Deliver<P> {
-    /// The process that broadcast the message.
+    /// The process that multicast the message.
     pub origin: NodeId,
     /// The content of the message.
     pub payload: P,
@@ -25,64 +26,61 @@ pub struct Deliver<P> {
 /// # Examples
 ///
 /// ```
-/// use spec::multicast::{Broadcast, Deliver, Multicast, Reliable};
+/// use spec::multicast::{Multicast, Deliver, MulticastPort, Reliable};
 /// use sim_core::kernel::prelude::*;
 ///
-/// // Node 0 broadcasts 7, and every correct process delivers it.
-/// let request: Req<Multicast<u32, Reliable>> = Broadcast(7);
-/// let indication: Ind<Multicast<u32, Reliable>> = Deliver { origin: NodeId(0), payload: request.0 };
+/// // Node 0 multicasts 7, and every correct process delivers it.
+/// let request: Req<MulticastPort<u32, Reliable>> = Multicast(7);
+/// let indication: Ind<MulticastPort<u32, Reliable>> = Deliver { origin: NodeId(0), payload: request.0 };
 /// assert_eq!(indication.to_string(), "7 from n0");
 /// ```
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct Multicast<P, G>(PhantomData<fn() -> (P, G)>);
+pub struct MulticastPort<P, G>(PhantomData<fn() -> (P, G)>);
 
-impl<P: Payload, G: Guarantee> Port for Multicast<P, G> {
-    type Request = Broadcast<P>;
+impl<P: Payload, G: Guarantee> Port for MulticastPort<P, G> {
+    type Request = Multicast<P>;
     type Indication = Deliver<P>;
 }
 
-/// Best-effort broadcast, CGR module 3.1: validity, no duplication, no creation.
+/// Best-effort multicast, CGR module 3.1: validity, no duplication, no creation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct BestEffort;
 
-/// Reliable broadcast, CGR module 3.2: all correct processes deliver the same set of messages.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct Reliable;
+pub use sim_core::kernel::port::Reliable;
 
-/// Uniform reliable broadcast, CGR module 3.3: if any process delivers a message, even a faulty one, then all correct
+/// Uniform reliable multicast, CGR module 3.3: if any process delivers a message, even a faulty one, then all correct
 /// processes deliver it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Uniform;
 
-/// Probabilistic broadcast, CGR module 3.7: every correct process delivers each message with high probability.
+/// Probabilistic multicast, CGR module 3.7: every correct process delivers each message with high probability.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Probabilistic;
 
-/// FIFO-order reliable broadcast, CGR module 3.8: each sender's messages are delivered in the order in which it
-/// broadcast them.
+/// FIFO-order reliable multicast, CGR module 3.8: each sender's messages are delivered in the order in which it
+/// multicast them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct FifoOrder;
 
-/// Causal-order reliable broadcast, CGR module 3.9: a message is delivered only after all messages that causally
+/// Causal-order reliable multicast, CGR module 3.9: a message is delivered only after all messages that causally
 /// precede it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct CausalOrder;
 
-/// Total-order broadcast, CGR module 6.1: reliable broadcast in which all processes deliver messages in the same order.
+/// Total-order multicast, CGR module 6.1: reliable multicast in which all processes deliver messages in the same order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct TotalOrder;
 
-/// Byzantine consistent broadcast, CGR module 3.11: no two correct processes deliver different messages.
+/// Byzantine consistent multicast, CGR module 3.11: no two correct processes deliver different messages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Consistent;
 
-/// Byzantine reliable broadcast, CGR module 3.12: consistent broadcast plus totality. If one correct process delivers a
+/// Byzantine reliable multicast, CGR module 3.12: consistent multicast plus totality. If one correct process delivers a
 /// message, all correct processes do.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct ByzantineReliable;
 
 impl Guarantee for BestEffort {}
-impl Guarantee for Reliable {}
 impl Guarantee for Uniform {}
 impl Guarantee for Probabilistic {}
 impl Guarantee for FifoOrder {}

@@ -95,7 +95,7 @@ impl<V, Q> Paxos<V, Q> {
     }
 }
 
-impl<V: Payload, Q: AtLeast<Perfect>> Protocol for Paxos<V, Q> {
+impl<V: Payload, Q: AtLeast<Reliable>> Protocol for Paxos<V, Q> {
     type Offers = Consensus<V, Uniform>;
     type Needs = Link<Message<V>, Q>;
     type Timer = RetryTimer;
@@ -124,7 +124,7 @@ impl<V: Payload, Q: AtLeast<Perfect>> Protocol for Paxos<V, Q> {
     }
 }
 
-impl<V: Payload, Q: AtLeast<Perfect>> Paxos<V, Q> {
+impl<V: Payload, Q: AtLeast<Reliable>> Paxos<V, Q> {
     fn on_boot(&mut self, boot: Boot<PersistentState<V>>, fx: &mut impl Effects<Self>) {
         let is_recovery = boot.is_recovery();
         self.persistent_state = boot.disk;
@@ -197,7 +197,7 @@ impl<V: Payload, Q: AtLeast<Perfect>> Paxos<V, Q> {
 }
 
 /// Proposer role.
-impl<V: Payload, Q: AtLeast<Perfect>> Paxos<V, Q> {
+impl<V: Payload, Q: AtLeast<Reliable>> Paxos<V, Q> {
     /// Phase 1a: starts a ballot higher than any seen so far. Does nothing if there is no value to propose, or a value
     /// is already chosen.
     fn start_ballot(&mut self, fx: &mut impl Effects<Self>) {
@@ -315,7 +315,7 @@ impl<V: Payload, Q: AtLeast<Perfect>> Paxos<V, Q> {
 }
 
 /// Learner role and persistence.
-impl<V: Payload, Q: AtLeast<Perfect>> Paxos<V, Q> {
+impl<V: Payload, Q: AtLeast<Reliable>> Paxos<V, Q> {
     fn learn(&mut self, from: NodeId, value: V, fx: &mut impl Effects<Self>) {
         if self.persistent_state.decision.is_some() {
             return;
@@ -363,7 +363,7 @@ impl ProtocolSpec for Settings {
     const TEMPLATE: Template = Template::LONG_DEADLINE;
     type Port = Consensus<Text, Uniform>;
     type Message = Message<Text>;
-    type Links = Perfect;
+    type Links = Reliable;
 
     fn fault_tolerance(&self, nodes: u32) -> Option<FaultTolerance> {
         Some(FaultTolerance::majority(nodes))

@@ -2,7 +2,7 @@
 //!
 //! Sources: Lamport 1998 ("The part-time parliament", section 2) and Lamport 2001 ("Paxos made simple").
 //!
-//! * Requires perfect links. Provides uniform consensus.
+//! * Requires reliable links. Provides uniform consensus.
 //! * Cost with one proposer and no failures: 5(n−1) messages. The proposer decides after four message delays, the other
 //!   processes after five.
 //! * Fault model: crash-recovery with stable storage. A majority must eventually stay up.

@@ -8,7 +8,7 @@ use sim_core::kernel::test_harness::TestHarness;
 use super::{Ballot, DiskWrite, Message, Paxos, PersistentState, RetryTimer, Settings, Vote};
 use crate::consensus::{Decide, Propose};
 
-type Process = Paxos<char, Perfect>;
+type Process = Paxos<char, Reliable>;
 
 const MS: SimDuration = SimDuration::from_millis(1);
 

@@ -10,7 +10,7 @@ use super::message::{
     Checkpoint, Message, OrderedRequest, PreparedCertificate, Proposal, SignedViewChange,
     StableCheckpoint, ViewChangeTimer,
 };
-use crate::broadcast::{EchoSignature, Quorums};
+use crate::multicast::{EchoSignature, Quorums};
 use crate::replicated_log::{LogIndication, LogRequest, ReplicatedLog};
 use crate::signature::{Signature, SignatureKeys};
 

@@ -4,7 +4,7 @@ use alloc::vec::Vec;
 
 use macros::payload;
 
-use crate::broadcast::EchoSignature;
+use crate::multicast::EchoSignature;
 use crate::signature::Signature;
 
 /// The request that is assigned to a sequence number.

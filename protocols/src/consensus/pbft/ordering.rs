@@ -9,7 +9,7 @@ use super::message::{
     Checkpoint, Message, OrderedRequest, PreparedCertificate, Proposal, StableCheckpoint,
     ViewChangeTimer,
 };
-use crate::broadcast::EchoSignature;
+use crate::multicast::EchoSignature;
 use crate::replicated_log::LogIndication;
 use crate::signature::Signature;
 

@@ -8,7 +8,7 @@ use sim_core::kernel::test_harness::TestHarness;
 
 use super::ordering::PROPOSAL_TAG;
 use super::{Message, OrderedRequest, Pbft, Proposal, Settings, ViewChangeTimer};
-use crate::broadcast::Quorums;
+use crate::multicast::Quorums;
 use crate::replicated_log::{LogIndication, LogRequest};
 use crate::signature::{Signature, SignatureKeys, SignatureScheme};
 

@@ -11,7 +11,7 @@ use sim_core::kernel::prelude::*;
 use super::layer::{Bug, Pbft, Status};
 use super::message::{Message, OrderedRequest, SignedViewChange, ViewChange, ViewChangeTimer};
 use super::ordering::PROPOSAL_TAG;
-use crate::broadcast::EchoSignature;
+use crate::multicast::EchoSignature;
 
 /// Domain separation tag for signed view changes.
 const VIEW_CHANGE_TAG: &str = "pbft view change";

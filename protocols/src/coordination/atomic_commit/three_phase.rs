@@ -6,7 +6,7 @@
 //! Source: Skeen 1981 ("Nonblocking commit protocols"), with the termination protocol of Bernstein, Hadzilacos and
 //! Goodman 1987 (section 7.5).
 //!
-//! * Requires perfect links. Provides atomic commit.
+//! * Requires reliable links. Provides atomic commit.
 //! * Cost without failures: 5(n−1) messages. The coordinator decides after four message delays, the participants after
 //!   five.
 //! * Fault model: crash-stop and synchronous. A process that does not respond in time is assumed to have crashed.
@@ -133,7 +133,7 @@ impl<Q> ThreePhase<Q> {
     }
 }
 
-impl<Q: AtLeast<Perfect>> Protocol for ThreePhase<Q> {
+impl<Q: AtLeast<Reliable>> Protocol for ThreePhase<Q> {
     type Offers = AtomicCommit;
     type Needs = Link<ThreePhaseMessage, Q>;
     type Timer = ThreePhaseTimer;
@@ -172,7 +172,7 @@ impl<Q: AtLeast<Perfect>> Protocol for ThreePhase<Q> {
 }
 
 /// Logic shared by all processes.
-impl<Q: AtLeast<Perfect>> ThreePhase<Q> {
+impl<Q: AtLeast<Reliable>> ThreePhase<Q> {
     const fn is_undecided(&self) -> bool {
         matches!(self.state, State::Uncertain | State::Committable)
     }
@@ -269,7 +269,7 @@ impl<Q: AtLeast<Perfect>> ThreePhase<Q> {
 }
 
 /// Coordinator role.
-impl<Q: AtLeast<Perfect>> ThreePhase<Q> {
+impl<Q: AtLeast<Reliable>> ThreePhase<Q> {
     fn start_phase(
         &mut self,
         kind: ResponseKind,
@@ -340,7 +340,7 @@ impl ProtocolSpec for ThreePhaseSettings {
     const TEMPLATE: Template = Template::LONG_DEADLINE;
     type Port = AtomicCommit;
     type Message = ThreePhaseMessage;
-    type Links = Perfect;
+    type Links = Reliable;
 
     fn exclusion_reason(&self, family: FaultFamily) -> Option<&'static str> {
         (family == FaultFamily::Restarts)
@@ -359,7 +359,7 @@ mod tests {
     use alloc::vec::Vec;
     use sim_core::kernel::test_harness::TestHarness;
 
-    type Process = ThreePhase<Perfect>;
+    type Process = ThreePhase<Reliable>;
 
     /// Boots process 0 of 3, which proposes to commit.
     fn boot_process(coordinator: u32) -> TestHarness<Process> {

@@ -3,7 +3,7 @@
 //!
 //! Source: the central server algorithm in Coulouris et al. 2011, section 15.2.
 //!
-//! * Requires perfect links. Provides mutual exclusion with safety (ME1) and liveness (ME2). Ordering (ME3) is not
+//! * Requires reliable links. Provides mutual exclusion with safety (ME1) and liveness (ME2). Ordering (ME3) is not
 //!   guaranteed, because the network can reorder requests.
 //! * Cost: 3 messages per entry (`Request`, `Grant`, `Release`). Entering takes 2 message delays. The synchronization
 //!   delay, from an exit to the next entry, is also 2.
@@ -68,7 +68,7 @@ impl CentralServer {
 
 impl Protocol for CentralServer {
     type Offers = Exclusion;
-    type Needs = Link<Message, Perfect>;
+    type Needs = Link<Message, Reliable>;
     type Timer = Never;
     type Disk = ();
 
@@ -149,7 +149,7 @@ impl ProtocolSpec for CentralServerSettings {
     const FAULT_FREE_ONLY: &'static [&'static str] = &["eventual_grant"];
     type Port = Exclusion;
     type Message = Message;
-    type Links = Perfect;
+    type Links = Reliable;
 
     /// Returns `false` for the server. It sends its requests to itself, so the documented message count does not apply
     /// to it.

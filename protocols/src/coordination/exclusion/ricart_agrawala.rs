@@ -2,7 +2,7 @@
 //!
 //! Source: Ricart and Agrawala 1981.
 //!
-//! * Requires perfect links, which need not be FIFO. Provides mutual exclusion with safety (ME1), liveness (ME2) and
+//! * Requires reliable links, which need not be FIFO. Provides mutual exclusion with safety (ME1), liveness (ME2) and
 //!   ordering (ME3). The request with the lower Lamport timestamp is granted first.
 //! * Cost: 2(N−1) messages per entry. Entering takes 2 message delays. The synchronization delay, from an exit to the
 //!   next entry, is 1.
@@ -72,7 +72,7 @@ impl Default for RicartAgrawala {
 
 impl Protocol for RicartAgrawala {
     type Offers = Exclusion;
-    type Needs = Link<Message, Perfect>;
+    type Needs = Link<Message, Reliable>;
     type Timer = Never;
     type Disk = ();
 
@@ -186,7 +186,7 @@ impl ProtocolSpec for RicartAgrawalaSettings {
     };
     type Port = Exclusion;
     type Message = Message;
-    type Links = Perfect;
+    type Links = Reliable;
 
     fn fault_tolerance(&self, _: u32) -> Option<FaultTolerance> {
         Some(FaultTolerance::NO_CRASH)

@@ -2,7 +2,7 @@
 //!
 //! Source: the ring-based algorithm in Coulouris et al. 2011, section 15.2 (Le Lann 1977).
 //!
-//! * Requires perfect links. Provides mutual exclusion with safety (ME1) and liveness (ME2). Processes enter in ring
+//! * Requires reliable links. Provides mutual exclusion with safety (ME1) and liveness (ME2). Processes enter in ring
 //!   order, not in request order.
 //! * Cost: one message per hop of the token, even if no process has requested entry. Entering takes up to N−1 message
 //!   delays, and so does the handoff from an exit to the next entry.
@@ -60,7 +60,7 @@ impl TokenRing {
 
 impl Protocol for TokenRing {
     type Offers = Exclusion;
-    type Needs = Link<Token, Perfect>;
+    type Needs = Link<Token, Reliable>;
     type Timer = ForwardTimer;
     type Disk = ();
 
@@ -139,7 +139,7 @@ impl ProtocolSpec for TokenRingSettings {
     };
     type Port = Exclusion;
     type Message = Token;
-    type Links = Perfect;
+    type Links = Reliable;
 
     fn fault_tolerance(&self, _: u32) -> Option<FaultTolerance> {
         Some(FaultTolerance::NO_CRASH)

@@ -8,7 +8,7 @@
 //! queue, the manager sends it an `Offer`. The client then repeats its request, because a term measured from the
 //! original request may already have ended.
 //!
-//! * Requires perfect links. Provides a lease.
+//! * Requires reliable links. Provides a lease.
 //! * Cost: 2 messages per lease, or 4 if the client was queued, plus 1 to release it. Acquiring takes two message
 //!   delays, counted from the `Offer` for a queued client.
 //! * Fault model: crash-recovery. Liveness requires a correct manager. After a restart, the manager grants nothing for
@@ -208,7 +208,7 @@ impl<Q> LeaseManager<Q> {
     }
 }
 
-impl<Q: AtLeast<Perfect>> Protocol for LeaseManager<Q> {
+impl<Q: AtLeast<Reliable>> Protocol for LeaseManager<Q> {
     type Offers = Lease;
     type Needs = Link<Message, Q>;
     type Timer = Timer;
@@ -249,7 +249,7 @@ impl<Q: AtLeast<Perfect>> Protocol for LeaseManager<Q> {
 }
 
 /// Client role.
-impl<Q: AtLeast<Perfect>> LeaseManager<Q> {
+impl<Q: AtLeast<Reliable>> LeaseManager<Q> {
     fn on_boot(&mut self, boot: Boot<()>, fx: &mut impl Effects<Self>) {
         self.request_id.incarnation = boot.incarnation;
         if boot.is_recovery() && fx.me() == self.settings.manager {
@@ -379,7 +379,7 @@ impl<Q: AtLeast<Perfect>> LeaseManager<Q> {
 }
 
 /// Manager role.
-impl<Q: AtLeast<Perfect>> LeaseManager<Q> {
+impl<Q: AtLeast<Reliable>> LeaseManager<Q> {
     fn on_acquire_request(
         &mut self,
         from: NodeId,
@@ -490,7 +490,7 @@ impl ProtocolSpec for Settings {
     const TEMPLATE: Template = Template::LONG_DEADLINE;
     type Port = Lease;
     type Message = Message;
-    type Links = Perfect;
+    type Links = Reliable;
 
     fn fault_tolerance(&self, nodes: u32) -> Option<FaultTolerance> {
         let manager = self.manager.0;
@@ -547,7 +547,7 @@ mod tests {
     use alloc::vec::Vec;
     use sim_core::kernel::test_harness::TestHarness;
 
-    type Process = LeaseManager<Perfect>;
+    type Process = LeaseManager<Reliable>;
     type TestEffect = Effect<Process>;
 
     const TERM: SimDuration = SimDuration::from_millis(10);

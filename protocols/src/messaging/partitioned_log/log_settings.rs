@@ -100,7 +100,7 @@ pub(super) struct LogSettings {
     #[setting(name = "on_unknown_version", options = [Drop, Stop])]
     unknown_version: Option<UnknownVersionPolicy>,
     /// Processing time per record. Default: zero.
-    #[setting(name = "processing", vary = [Uniform("0s", "20ms")])]
+    #[setting(name = "processing", vary = [Uniform(min: "0s", max: "20ms")])]
     processing_time: Option<Sampler>,
     /// Retention policy. Default: keep all records.
     #[setting(vary = [(time: "100ms", keep_unread: true), (compact: true)])]

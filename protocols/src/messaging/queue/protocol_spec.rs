@@ -105,7 +105,7 @@ pub struct QueueSpec {
     #[setting(default = Off, vary = [ByKey, Total])]
     order: QueueOrdering,
     /// Processing time per message. Default: zero.
-    #[setting(name = "processing", vary = [Uniform("0s", "20ms")])]
+    #[setting(name = "processing", vary = [Uniform(min: "0s", max: "20ms")])]
     processing_time: Option<Sampler>,
     /// Probability that an attempt to process a message fails.
     #[setting(name = "failure", default = 0, vary = [0.2])]

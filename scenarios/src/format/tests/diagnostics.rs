@@ -8,7 +8,7 @@ fn all_errors_are_reported_together() {
     let text = r#"(
     name: "bad name", nodes: 10, colour: 3,
     protocol: PushGosip(fanout: 3),
-    network: (los: 0.1, latency: Uniform("1ms"), duplicate: 2),
+    network: (los: 0.1, latency: Uniform(min: "1ms"), duplicate: 2),
     faults: [Crash(node: 12, at: 5), Crash(), Krash(node: 1)],
     stop: (at: "5 parsecs"), trace: Ful,
     variants: { "v": (nodes: 0) },
@@ -21,7 +21,7 @@ fn all_errors_are_reported_together() {
             "test.ron:3:15: error[S102]: unknown protocol `PushGosip` (did you mean `PushGossip`?)",
             "test.ron:4:15: error[S101]: `network` has no field `los` (did you mean `loss`?)",
             "test.ron:4:34: error[S103]: missing field `max`",
-            "test.ron:4:61: error[S105]: `duplicate` is out of range",
+            "test.ron:4:66: error[S105]: `duplicate` is out of range",
             "test.ron:5:26: error[S120]: node 12 does not exist",
             "test.ron:5:34: error[S110]: duration is missing a unit (write the duration as a string with a unit (ns, us, ms, s, min, h))",
             "test.ron:5:38: error[S103]: missing field `node`",
@@ -89,10 +89,8 @@ fn the_first_syntax_error_is_reported_alone_and_at_its_cause() {
     }
 }
 
-/// Users often end a fault with a field that belongs to another kind of fault, such as `heal` in a `Crash`. They also
-/// write percentages instead of probabilities.
 #[test]
-fn suggests_fixes_for_wrong_end_fields_and_percentages() {
+fn suggests_fixes_for_old_spellings_and_percentages() {
     let first = |text: &str| {
         Fixture::new(&scenario_with(text))
             .short_diagnostics()
@@ -100,12 +98,17 @@ fn suggests_fixes_for_wrong_end_fields_and_percentages() {
     };
     for (text, message) in [
         (
-            "faults: [Crash(node: 0, at: \"1ms\", heal: \"1s\")],",
-            "`Crash` has no field `heal` (did you mean `restart`?)",
+            "faults: [Crash(node: 0, at: \"1ms\", restart: \"1s\")],",
+            "`Crash` has no field `restart` (did you mean `until`?)",
         ),
         (
-            "faults: [Isolate(node: 0, at: \"1ms\", until: \"1s\")],",
-            "`Isolate` has no field `until` (did you mean `heal`?)",
+            "faults: [Isolate(node: 0, at: \"1ms\", heal: \"1s\")],",
+            "`Isolate` has no field `heal` (did you mean `until`?)",
+        ),
+        ("links: Perfect,", "(did you mean `Reliable`?)"),
+        (
+            r#"network: (latency: Uniform("1ms", "5ms")),"#,
+            "`Uniform` takes its arguments by name",
         ),
         (
             "network: (loss: \"10%\"),",
@@ -399,8 +402,8 @@ fn rejects_invalid_faults() {
             "error[S103]: `Partition` requires at least two groups (list both sides, as in `groups: [[0, 1], [2, 3, 4]]`)",
         ),
         (
-            "Isolate(node: 0, at: \"1s\", heal: \"2s\", for: \"1s\")",
-            "error[S106]: `heal` and `for` are mutually exclusive",
+            "Isolate(node: 0, at: \"1s\", until: \"2s\", for: \"1s\")",
+            "error[S106]: `until` and `for` are mutually exclusive",
         ),
         (
             "OneWay(from: 0, to: 1)",
@@ -411,8 +414,8 @@ fn rejects_invalid_faults() {
             "error[S102]: `AfterSends` counts the events of one node, but this fault requires a cluster-wide trigger",
         ),
         (
-            "Crash(node: 0, when: AfterSends(3), restart: \"2s\")",
-            "error[S106]: `restart` is an absolute time, but the start time of this fault is unknown (use a \
+            "Crash(node: 0, when: AfterSends(3), until: \"2s\")",
+            "error[S106]: `until` is an absolute time, but the start time of this fault is unknown (use a \
                 duration instead, such as `for: \"1s\"`)",
         ),
         (
@@ -421,7 +424,7 @@ fn rejects_invalid_faults() {
                 node 1s after the crash)",
         ),
         (
-            "Crash(node: 0, at: \"2s\", restart: \"2s\")",
+            "Crash(node: 0, at: \"2s\", until: \"2s\")",
             "error[S105]: this fault ends before it starts",
         ),
         (
@@ -554,7 +557,7 @@ fn rejects_invalid_workload_entries() {
             "error[S105]: `every` is out of range",
         ),
         (
-            "every: Uniform(\"0s\", \"0s\"), until: \"1s\",",
+            "every: Uniform(min: \"0s\", max: \"0s\"), until: \"1s\",",
             "error[S105]: `every` is out of range",
         ),
         (

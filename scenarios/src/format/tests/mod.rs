@@ -151,7 +151,7 @@ Scenario(
     params: { "n": 5, "k": 2 },
     nodes: "n",
     topology: Complete,
-    network: (latency: Uniform("1ms", "5ms")),
+    network: (latency: Uniform(min: "1ms", max: "5ms")),
     protocol: EagerMulticast(relay: true),
     links: Assumed(Reliable),                  // textbook counts: nothing lost, no acks
     workload: [(at: "1ms", node: 0, do: Multicast("hello"))],

@@ -161,11 +161,11 @@ fn resolved_scenario_round_trips() {
             (at: "0s", node: 0..=3, do: Multicast("y")), (at: "0s", node: [3, 1], do: Multicast("")),
         ],
         faults: [
-            Crash(node: First("f"), between: ("0ms", "1s")), Crash(node: All, at: "1500ms", restart: "2s", disk: Lost),
+            Crash(node: First("f"), between: ("0ms", "1s")), Crash(node: All, at: "1500ms", until: "2s", disk: Lost),
             Crash(node: 1, when: AfterRecv("Rumour"), for: "lag"), Crash(node: 1, when: AfterReceipts("f")),
             Crash(node: 1, when: AfterWrites(1)), Crash(node: 1, when: AfterEffects(0)),
             Pause(node: 2, when: Mark("delivered_via_relay", 3), for: "lag"), Pause(node: 2, at: "0s", until: "1s"),
-            Slow(node: All, processing: Uniform("0s", "lag")), Slow(node: 0, processing: Fixed("lag"), at: "1s", for: "1s"),
+            Slow(node: All, processing: Uniform(min: "0s", max: "lag")), Slow(node: 0, processing: Fixed("lag"), at: "1s", for: "1s"),
             Omission(node: 0, send: "x / 3"), Omission(node: 0, receive: 1, between: ("1s", "2s"), until: "3s"),
             Byzantine(node: Random(count: 1), behavior: [
                 Silent(kinds: ["Rumour"], to: [0, 1]), Silent(), Equivocate(values: ["a", "\"b\""], to: First(2)),
@@ -175,7 +175,7 @@ fn resolved_scenario_round_trips() {
             FullDisk(node: 0, capacity: "1KiB"), FailingDisk(node: 0, p: 0.25, until: "1h"),
             Skew(node: 0, by: "-500ms"), Skew(node: All, within: "lag"), Skew(node: 1, by: "+1us"),
             Drift(node: 0, ppm: "-100 * f"), Drift(node: 0, within: 50, at: "1s"), Step(node: 0, by: "-1h", at: "1s"),
-            Partition(groups: [[0, 1], 2..=3], at: "1s", heal: "2s", flap: (down: "lag", up: "2ms")),
+            Partition(groups: [[0, 1], 2..=3], at: "1s", until: "2s", flap: (down: "lag", up: "2ms")),
             Partition(groups: [0, Random(count: 2)], when: Mark("delivered_via_relay"), for: "2s"),
             OneWay(from: 0, to: All, when: AfterRecv("Rumour", 2)), Bridge(node: "n", between: ("1s", "2s"), for: "1s"),
             MajorityRing(at: "1s"), Isolate(node: [1, 2], at: "0s"),

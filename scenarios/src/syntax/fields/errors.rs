@@ -85,10 +85,7 @@ impl<'r> Fields<'r> {
     fn report_unknown_field(&self, struct_name: &str, key: &str, span: SourceSpan) {
         let title = format!("{struct_name} has no field `{}`", sanitize_input(key));
         let diagnostic = Diagnostic::error(Code::S101, span, title).label("unknown field");
-        let diagnostic = match self.aliases.iter().find(|(other, _)| *other == key) {
-            Some((_, name)) => diagnostic.suggest(name, [*name]),
-            None => diagnostic.suggest(key, self.declared_fields.iter().copied()),
-        };
+        let diagnostic = diagnostic.suggest(key, self.declared_fields.iter().copied());
         let fields = join_names_or_none(&self.declared_fields);
         self.cx.report(diagnostic.note(format!(
             "fields of {struct_name}: {fields}   (`stormglass explain {}`)",

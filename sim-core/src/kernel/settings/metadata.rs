@@ -4,6 +4,8 @@ use core::any::{Any, type_name};
 use core::fmt::Display;
 use core::ops::RangeInclusive;
 
+use std::path::PathBuf;
+
 use super::{MarkInfo, Named, Reader, SpannedText, Variation};
 use crate::kernel::id::NodeId;
 use crate::kernel::random::{Delay, Probability, Sampler};
@@ -56,6 +58,8 @@ pub enum Kind<'a> {
     SignedDuration,
     /// A [`Delay`] distribution.
     Delay,
+    /// A [`PathBuf`] that names a directory. It is relative to the scenario file, whose directory is the default.
+    Directory,
     /// The [`NodeId`] of an existing node.
     Node,
     /// A set of nodes, as a type of the reader.
@@ -194,6 +198,7 @@ parameter_types! {
     SimDuration: Kind::Duration;
     Delay: Kind::Delay;
     Sampler: Kind::Delay => sampler;
+    PathBuf: Kind::Directory;
     NodeId: Kind::Node;
     SpannedText: Kind::Text;
     Text: Kind::Text => |spanned: SpannedText| spanned.text;

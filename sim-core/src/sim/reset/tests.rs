@@ -14,7 +14,7 @@ use crate::sim::{
 
 const NODES: u32 = 6;
 
-/// A protocol that exercises most effects. A node broadcasts each request. The receivers persist a write, reply, and
+/// A protocol that exercises most effects. A node multicasts each request. The receivers persist a write, reply, and
 /// emit an indication after a delay.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 struct AllEffects {

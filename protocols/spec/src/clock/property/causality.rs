@@ -74,7 +74,7 @@ impl<P: Payload, T: Timestamp> Causality<P, T> {
         let before = self.last.insert(node, index);
         let cause = match indication {
             Indication::Local(_) => None,
-            Indication::Broadcast(timed) | Indication::Sent(timed) => {
+            Indication::Multicast(timed) | Indication::Sent(timed) => {
                 let key = (node, timed.payload.clone(), timed.at.clone());
                 self.sends.insert(key, index);
                 None

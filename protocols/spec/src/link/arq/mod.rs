@@ -1,4 +1,4 @@
-//! Selective-repeat ARQ (automatic repeat request), shared by the perfect link and the logged link. The two links
+//! Selective-repeat ARQ (automatic repeat request), shared by the reliable link and the logged link. The two links
 //! differ only in whether they persist the receiver state.
 //!
 //! The sender numbers each message and retransmits it until it is acknowledged. The receiver acknowledges every copy

@@ -9,7 +9,7 @@ use core::fmt;
 
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::overlay::Overlay;
-use sim_core::kernel::port::{Arrival, Link, Payload, Perfect, Transmit};
+use sim_core::kernel::port::{Arrival, Link, Payload, Reliable, Transmit};
 use sim_core::kernel::property::{
     CheckResult, Disruptions, FailurePattern, Ignored, Moment, ObligationStatus, ObligationSummary,
     Observation, RunEnd,
@@ -19,7 +19,7 @@ use sim_core::kernel::time::SimTime;
 
 /// The port that the checkers observe. All link guarantees have the same requests and indications, so using one port
 /// type compiles each checker only once.
-pub(super) type Port<M> = Link<M, Perfect>;
+pub(super) type Port<M> = Link<M, Reliable>;
 
 /// A message with its sender and receiver. Identical messages share one ledger entry.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

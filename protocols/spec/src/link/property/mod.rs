@@ -21,7 +21,7 @@ use alloc::boxed::Box;
 
 use sim_core::kernel::overlay::Overlay;
 use sim_core::kernel::port::{
-    Authenticated, FairLoss, Fifo, Guarantee, Link, Logged, Payload, Perfect, Stubborn,
+    Authenticated, FairLoss, Fifo, Guarantee, Link, Logged, Payload, Reliable, Stubborn,
 };
 use sim_core::kernel::property::{Adapted, Property, PropertyInfo};
 
@@ -59,7 +59,7 @@ impl Guarantees for Stubborn {
     const GUARANTEED: &'static [PropertyInfo] = &[STUBBORN_DELIVERY, NO_CREATION.numbered("SL2")];
 }
 
-impl Guarantees for Perfect {
+impl Guarantees for Reliable {
     const GUARANTEED: &'static [PropertyInfo] = &[RELIABLE_DELIVERY, NO_DUPLICATION, NO_CREATION];
 }
 

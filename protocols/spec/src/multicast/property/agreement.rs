@@ -9,9 +9,9 @@ use super::message_table::{DeliveryObligation, MAX_TIMED_DELIVERIES, MessageTabl
 /// Checks that if a correct process delivers a message, every correct process eventually delivers it. Uniform agreement
 /// also requires this if a faulty process delivers the message.
 ///
-/// The deadline starts at the first delivery that creates an obligation. Each of several identical broadcasts has its
+/// The deadline starts at the first delivery that creates an obligation. Each of several identical multicasts has its
 /// own deadline. Duplicates create no obligation, nor do the deliveries of a process that is Byzantine by the end of
-/// the run. Processes that joined after the broadcast are exempt.
+/// the run. Processes that joined after the multicast are exempt.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Agreement<P> {
     /// Whether to check uniform agreement, in which a delivery by any non-Byzantine process creates an obligation. In
@@ -56,18 +56,18 @@ impl<P: Payload> Property<Port<P>> for Agreement<P> {
             };
             let (since, deliverer) = first.or_else(fallback)?;
             let is_missing = |node: &_| record.delivery_count(*node) < number;
-            let broadcast = timing
-                .broadcast
-                .map_or(since, |broadcast| broadcast.min(since));
+            let multicast = timing
+                .multicast
+                .map_or(since, |multicast| multicast.min(since));
             (!is_missing(&deliverer)).then(|| DeliveryObligation {
                 since,
-                broadcast,
+                multicast,
                 trigger: (deliverer, "delivered"),
                 missing: table
-                    .correct_members_since(broadcast)
+                    .correct_members_since(multicast)
                     .filter(is_missing)
                     .collect(),
-                last: table.last_delivery(timing, broadcast),
+                last: table.last_delivery(timing, multicast),
             })
         })
     }

@@ -2,11 +2,11 @@
 
 use sim_core::kernel::property::CheckResult;
 
-use crate::multicast::port::{Multicast, Reliable};
+use crate::multicast::port::{MulticastPort, Reliable};
 
 /// The port that the checkers observe. Requests and indications are the same for every guarantee, so fixing one
 /// guarantee compiles each checker only once.
-pub(super) type Port<P> = Multicast<P, Reliable>;
+pub(super) type Port<P> = MulticastPort<P, Reliable>;
 
 /// Returns the result for an ordering property that held for `deliveries` deliveries. The property is not exercised
 /// unless some delivery was constrained by another message.

@@ -13,18 +13,18 @@ use super::common::Port;
 use super::message_table::DeliveryCounts;
 use crate::multicast::port::Deliver;
 
-/// Checks that no two correct processes deliver different messages for the same broadcast.
+/// Checks that no two correct processes deliver different messages for the same multicast.
 ///
-/// Cachin, Guerraoui and Rodrigues use a separate instance for each broadcast. The port has no instance IDs, so this
+/// Cachin, Guerraoui and Rodrigues use a separate instance for each multicast. The port has no instance IDs, so this
 /// checker counts payloads instead. The number of distinct payloads that correct processes deliver from a sender must
-/// not exceed the number of that sender's broadcasts so far. If the sender has not broadcast anything, one payload is
+/// not exceed the number of that sender's multicasts so far. If the sender has not multicast anything, one payload is
 /// allowed.
 ///
-/// The check is sound: a consistent run has at most one payload per broadcast. It is not complete: it misses a sender
-/// that equivocates in one broadcast and uses one of the conflicting payloads for the next.
+/// The check is sound: a consistent run has at most one payload per multicast. It is not complete: it misses a sender
+/// that equivocates in one multicast and uses one of the conflicting payloads for the next.
 ///
-/// The checker counts one broadcast per `Broadcast` request, even if the sender is Byzantine. A Byzantine sender may
-/// replace the requested payloads. If it starts additional broadcasts, their payloads exceed the limit and are reported
+/// The checker counts one multicast per `Multicast` request, even if the sender is Byzantine. A Byzantine sender may
+/// replace the requested payloads. If it starts additional multicasts, their payloads exceed the limit and are reported
 /// as equivocation.
 ///
 /// A delivery counts even if the process crashes later, because the same run without that crash would be inconsistent.
@@ -35,7 +35,7 @@ pub(super) fn consistency<P: Payload>(nodes: u32) -> impl Checker<Port<P>> {
     always::<Port<P>, _>("delivery", origins, move |origins, cx, observation| {
         match *observation {
             Observation::Requested(node, _) => {
-                origins.entry(node).or_default().broadcast_count += 1
+                origins.entry(node).or_default().multicast_count += 1
             }
             Observation::Byzantine(node) => {
                 for record in origins.values_mut() {
@@ -54,7 +54,7 @@ pub(super) fn consistency<P: Payload>(nodes: u32) -> impl Checker<Port<P>> {
                     counts.add(node, nodes);
                     return Ok(());
                 }
-                if record.delivered.len() >= record.broadcast_count.max(1) {
+                if record.delivered.len() >= record.multicast_count.max(1) {
                     return Err(record.violation(cx.moment, node, *origin, payload));
                 }
                 let counts = record.delivered.entry(payload.clone()).or_default();
@@ -66,10 +66,10 @@ pub(super) fn consistency<P: Payload>(nodes: u32) -> impl Checker<Port<P>> {
     })
 }
 
-/// The broadcast count and the delivered payloads of one sender.
+/// The multicast count and the delivered payloads of one sender.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct OriginRecord<P> {
-    broadcast_count: usize,
+    multicast_count: usize,
     /// The processes that delivered each payload, stored as one bit per process.
     delivered: BTreeMap<P, DeliveryCounts>,
 }
@@ -77,7 +77,7 @@ struct OriginRecord<P> {
 impl<P> Default for OriginRecord<P> {
     fn default() -> Self {
         OriginRecord {
-            broadcast_count: 0,
+            multicast_count: 0,
             delivered: BTreeMap::new(),
         }
     }
@@ -103,10 +103,10 @@ impl<P: Payload> OriginRecord<P> {
                 nodes.push(other_node);
             }
         }
-        let suffix = match self.broadcast_count {
-            0 => ", which broadcast nothing",
-            1 => ", which broadcast once",
-            _ => ", which broadcast fewer messages than that",
+        let suffix = match self.multicast_count {
+            0 => ", which multicast nothing",
+            1 => ", which multicast once",
+            _ => ", which multicast fewer messages than that",
         };
         description.push_str(suffix);
         Violation::new(moment, &nodes, description)

@@ -11,30 +11,30 @@ use sim_core::kernel::property::{
 use sim_core::kernel::time::{SimDuration, SimTime};
 
 use super::message_table::MessageTable;
-use crate::multicast::port::Multicast;
+use crate::multicast::port::MulticastPort;
 
-/// An observer that measures how far broadcasts spread. It stores one bit per message and process.
+/// An observer that measures how far multicasts spread. It stores one bit per message and process.
 ///
 /// A delivery is *expected* at every process that is correct at the end of the run and was a member at the time of the
-/// broadcast.
+/// multicast.
 ///
 /// * `delivery_ratio` is the fraction of the expected deliveries that happened.
-/// * `residue` is the remaining fraction. For a single broadcast, it is the fraction of processes that are still
+/// * `residue` is the remaining fraction. For a single multicast, it is the fraction of processes that are still
 ///   susceptible.
 /// * `atomicity` is 1 if all expected deliveries happened, and 0 otherwise. Its mean over many runs is the probability
-///   that a broadcast reaches every process.
-/// * `rounds` is the number of rounds that began after the first broadcast, up to the round of the last delivery.
+///   that a multicast reaches every process.
+/// * `rounds` is the number of rounds that began after the first multicast, up to the round of the last delivery.
 /// * `throughput` is the number of expected deliveries that happened, per second.
 ///
 /// If a metric is limited to a time window, a delivery is instead expected at every process that was correct at the
-/// time of the broadcast. Only broadcasts within the window count.
+/// time of the multicast. Only multicasts within the window count.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Dissemination<P> {
     table: MessageTable<P>,
     period: Option<SimDuration>,
-    first_broadcast: Option<SimTime>,
+    first_multicast: Option<SimTime>,
     last_delivery: Option<SimTime>,
-    /// The running total of expected deliveries, based on the processes that were correct at each broadcast.
+    /// The running total of expected deliveries, based on the processes that were correct at each multicast.
     expected: u64,
     delivered: u64,
 }
@@ -57,7 +57,7 @@ impl<P: Payload> Dissemination<P> {
         .with_windowing(Windowing::WholeRun),
         Metric::number(
             "rounds",
-            "rounds from the first broadcast to the last delivery, or communication steps if the protocol has no rounds",
+            "rounds from the first multicast to the last delivery, or communication steps if the protocol has no rounds",
         )
         .with_windowing(Windowing::WholeRun),
         Metric::per_second(
@@ -73,7 +73,7 @@ impl<P: Payload> Dissemination<P> {
         Dissemination {
             table: MessageTable::new(nodes),
             period: period.filter(|period| *period > SimDuration::ZERO),
-            first_broadcast: None,
+            first_multicast: None,
             last_delivery: None,
             expected: 0,
             delivered: 0,
@@ -83,12 +83,12 @@ impl<P: Payload> Dissemination<P> {
     /// Returns the number of expected deliveries at correct processes, and the number of those that happened.
     fn expected_and_delivered(&self) -> (u64, u64) {
         let records = self.table.records.values();
-        let broadcast = records.filter_map(|record| Some((record, record.last_broadcast?.0)));
+        let multicast = records.filter_map(|record| Some((record, record.last_multicast?.0)));
         let (mut expected, mut delivered) = (0, 0);
-        for (record, broadcast) in broadcast {
-            for node in self.table.correct_members_since(broadcast) {
-                expected += u64::from(record.broadcast_count);
-                delivered += u64::from(record.delivery_count(node).min(record.broadcast_count));
+        for (record, multicast) in multicast {
+            for node in self.table.correct_members_since(multicast) {
+                expected += u64::from(record.multicast_count);
+                delivered += u64::from(record.delivery_count(node).min(record.multicast_count));
             }
         }
         (expected, delivered)
@@ -96,23 +96,23 @@ impl<P: Payload> Dissemination<P> {
 
     fn rounds(&self) -> Option<Measurement> {
         let round = |at: SimTime| Some(at.as_nanos() / self.period?.as_nanos());
-        let rounds = round(self.last_delivery?)?.saturating_sub(round(self.first_broadcast?)?);
+        let rounds = round(self.last_delivery?)?.saturating_sub(round(self.first_multicast?)?);
         Some(Measurement::count("rounds", rounds))
     }
 }
 
-impl<P: Payload, G: Guarantee> Property<Multicast<P, G>> for Dissemination<P> {
+impl<P: Payload, G: Guarantee> Property<MulticastPort<P, G>> for Dissemination<P> {
     fn observe(
         &mut self,
         moment: Moment,
-        observation: &Observation<'_, Multicast<P, G>>,
+        observation: &Observation<'_, MulticastPort<P, G>>,
     ) -> Result<(), Violation> {
         if let Observation::Requested(..) = observation {
-            self.first_broadcast.get_or_insert(moment.at);
+            self.first_multicast.get_or_insert(moment.at);
             self.expected += self.table.correct().count() as u64;
         }
         if let Some((record, times)) = self.table.observe(moment, observation)
-            && times <= record.broadcast_count
+            && times <= record.multicast_count
         {
             self.last_delivery = Some(moment.at);
             self.delivered += 1;

@@ -6,7 +6,7 @@ use sim_core::kernel::id::NodeId;
 use sim_core::kernel::property::{CheckResult, Disruptions, Moment, Observation, Property, RunEnd};
 use sim_core::kernel::time::{SimDuration, SimTime};
 
-use crate::multicast::port::{Broadcast, Deliver};
+use crate::multicast::port::{Deliver, Multicast};
 
 type Port = super::common::Port<u32>;
 
@@ -50,8 +50,8 @@ impl<T: Property<Port>> Harness<T> {
         })
     }
 
-    pub(super) fn broadcast(&mut self, node: u32, payload: u32) {
-        let observation = Observation::Requested(NodeId(node), &Broadcast(payload));
+    pub(super) fn multicast(&mut self, node: u32, payload: u32) {
+        let observation = Observation::Requested(NodeId(node), &Multicast(payload));
         assert_eq!(self.observe(&observation), Ok(()));
     }
 
@@ -75,18 +75,18 @@ impl<T: Property<Port>> Harness<T> {
     /// The deliveries satisfy FIFO, causal and total order, and some messages are identical. Each node lags a few
     /// messages behind the previous one. Node 3 crashes halfway through.
     pub(super) fn peak_size_in_long_run(&mut self, size: impl Fn(&T) -> usize) -> usize {
-        let (mut peak, broadcasts, lag) = (0, 250_000, 10);
-        for step in 0..broadcasts + 3 * lag {
-            if step < broadcasts {
-                self.broadcast(step % 3, step % 1_000);
+        let (mut peak, multicasts, lag) = (0, 250_000, 10);
+        for step in 0..multicasts + 3 * lag {
+            if step < multicasts {
+                self.multicast(step % 3, step % 1_000);
             }
-            if step == broadcasts / 2 {
+            if step == multicasts / 2 {
                 assert_eq!(self.observe(&Observation::Crashed(NodeId(3))), Ok(()));
             }
             for node in 0..4 {
-                let crashed = node == 3 && step >= broadcasts / 2;
+                let crashed = node == 3 && step >= multicasts / 2;
                 let seq = step.checked_sub(node * lag);
-                if let Some(seq) = seq.filter(|seq| *seq < broadcasts && !crashed) {
+                if let Some(seq) = seq.filter(|seq| *seq < multicasts && !crashed) {
                     assert_eq!(self.deliver(node, seq % 3, seq % 1_000), Ok(()));
                 }
             }

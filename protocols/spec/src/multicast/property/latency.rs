@@ -13,19 +13,19 @@ use sim_core::kernel::property::{
 use sim_core::kernel::time::SimTime;
 
 use super::message_table::MessageTable;
-use crate::multicast::port::{Broadcast, Deliver, Multicast};
+use crate::multicast::port::{Deliver, Multicast, MulticastPort};
 
-/// An observer that measures the time from each broadcast to its delivery at each other process.
+/// An observer that measures the time from each multicast to its delivery at each other process.
 ///
 /// Only the first delivery of a message at a process counts, and only if neither that process nor the sender is
 /// Byzantine at that time. Later faults do not matter. Undelivered messages have no latency and lower `delivery_ratio`
-/// instead. For identical messages, the k-th delivery at a process is matched to the k-th broadcast.
+/// instead. For identical messages, the k-th delivery at a process is matched to the k-th multicast.
 ///
 /// The observer stores one bit per message and process, and discards a message once every process has delivered it.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct DeliveryLatency<P> {
     table: MessageTable<P>,
-    /// For identical messages, the times of all broadcasts except the last.
+    /// For identical messages, the times of all multicasts except the last.
     earlier: BTreeMap<(NodeId, P), Vec<SimTime>>,
     latencies: Histogram,
 }
@@ -34,7 +34,7 @@ impl<P: Payload> DeliveryLatency<P> {
     /// The metrics that this observer reports.
     pub const METRICS: &'static [Metric] = &[Metric::durations(
         "delivery_latency",
-        "time from a broadcast to its delivery at each other correct node",
+        "time from a multicast to its delivery at each other correct node",
     )];
 
     /// Creates an observer for a group of `nodes` processes.
@@ -47,56 +47,56 @@ impl<P: Payload> DeliveryLatency<P> {
         }
     }
 
-    /// Saves the time of the previous identical broadcast, if any, before a new broadcast overwrites it.
-    fn save_previous_broadcast(&mut self, node: NodeId, payload: &P) {
+    /// Saves the time of the previous identical multicast, if any, before a new multicast overwrites it.
+    fn save_previous_multicast(&mut self, node: NodeId, payload: &P) {
         let key = (node, payload.clone());
         let last = self
             .table
             .records
             .get(&key)
-            .and_then(|record| record.last_broadcast);
+            .and_then(|record| record.last_multicast);
         if let Some(last) = last {
             self.earlier.entry(key).or_default().push(last.at);
         }
     }
 }
 
-impl<P: Payload, G: Guarantee> Property<Multicast<P, G>> for DeliveryLatency<P> {
+impl<P: Payload, G: Guarantee> Property<MulticastPort<P, G>> for DeliveryLatency<P> {
     fn observe(
         &mut self,
         moment: Moment,
-        observation: &Observation<'_, Multicast<P, G>>,
+        observation: &Observation<'_, MulticastPort<P, G>>,
     ) -> Result<(), Violation> {
-        if let Observation::Requested(node, Broadcast(payload)) = observation {
-            self.save_previous_broadcast(*node, payload);
+        if let Observation::Requested(node, Multicast(payload)) = observation {
+            self.save_previous_multicast(*node, payload);
         }
         let Some((record, times)) = self.table.observe(moment, observation) else {
             return Ok(());
         };
-        let (broadcast_count, last, delivered) = (
-            record.broadcast_count,
-            record.last_broadcast,
+        let (multicast_count, last, delivered) = (
+            record.multicast_count,
+            record.last_multicast,
             record.delivered,
         );
         let Observation::Indicated(node, Deliver { origin, payload }) = observation else {
             return Ok(());
         };
         let key = (*origin, payload.clone());
-        let broadcast_at = if times == broadcast_count {
+        let multicast_at = if times == multicast_count {
             last.map(|last| last.at)
         } else {
             let earlier = self.earlier.get(&key);
             earlier.and_then(|earlier| earlier.get(times as usize - 1).copied())
         };
-        if let Some(broadcast_at) = broadcast_at
+        if let Some(multicast_at) = multicast_at
             && node != origin
             && !self.table.failures.is_untrusted(*origin)
         {
-            self.latencies.add(broadcast_at, moment);
+            self.latencies.add(multicast_at, moment);
         }
         // Discard the record if every process has delivered the message. Records of late duplicates and of messages
-        // that were never broadcast have a `broadcast_count` of 0, so they are discarded immediately.
-        if delivered >= u64::from(broadcast_count) * u64::from(self.table.nodes) {
+        // that were never multicast have a `multicast_count` of 0, so they are discarded immediately.
+        if delivered >= u64::from(multicast_count) * u64::from(self.table.nodes) {
             self.table.records.remove(&key);
             self.earlier.remove(&key);
         }
@@ -119,7 +119,7 @@ mod tests {
     use super::*;
     use crate::multicast::port::Reliable;
 
-    type Port = Multicast<u32, Reliable>;
+    type Port = MulticastPort<u32, Reliable>;
 
     fn harness(nodes: u32) -> Harness<DeliveryLatency<u32>> {
         Harness::new(DeliveryLatency::new(nodes))
@@ -143,13 +143,13 @@ mod tests {
     #[test]
     fn measures_first_delivery_at_other_nodes() {
         let mut harness = harness(3);
-        harness.at(5).broadcast(0, 7);
+        harness.at(5).multicast(0, 7);
         harness.at(5).deliver_all(0, &[(0, 7)]);
         harness.at(8).deliver_all(1, &[(0, 7)]);
         harness.at(9).deliver_all(1, &[(0, 7)]);
         assert_eq!(harness.measured(), (1, 3, 3, 1));
         harness.at(15).deliver_all(2, &[(0, 7)]);
-        // Deliver a duplicate after all nodes have the message, and a message that was never broadcast.
+        // Deliver a duplicate after all nodes have the message, and a message that was never multicast.
         harness.at(20).deliver_all(2, &[(0, 7), (1, 9)]);
         assert_eq!(harness.measured(), (2, 3, 10, 0));
     }
@@ -157,9 +157,9 @@ mod tests {
     #[test]
     fn identical_messages_are_matched_in_order() {
         let mut harness = harness(2);
-        harness.at(10).broadcast(0, 7);
-        harness.at(20).broadcast(0, 7);
-        harness.at(30).broadcast(0, 7);
+        harness.at(10).multicast(0, 7);
+        harness.at(20).multicast(0, 7);
+        harness.at(30).multicast(0, 7);
         harness.at(31).deliver_all(1, &[(0, 7)]);
         harness.at(32).deliver_all(1, &[(0, 7)]);
         assert_eq!(harness.measured(), (2, 12, 21, 2));
@@ -171,8 +171,8 @@ mod tests {
     #[test]
     fn ignores_byzantine_nodes_and_measures_recovered_nodes() {
         let mut harness = harness(4);
-        harness.at(0).broadcast(0, 7);
-        harness.at(0).broadcast(1, 8);
+        harness.at(0).multicast(0, 7);
+        harness.at(0).multicast(1, 8);
         let observe = |harness: &mut Harness<_>, observation: Observation<'_, Port>| {
             assert_eq!(harness.observe(&observation), Ok(()))
         };

@@ -14,30 +14,30 @@ use sim_core::kernel::property::{
 };
 use sim_core::kernel::summary::{node_list, summary};
 
-use crate::multicast::port::{Broadcast, Deliver, Multicast};
+use crate::multicast::port::{Deliver, Multicast, MulticastPort};
 
 /// The maximum length of `Timing::first` and of `Timing::last`. The times of the deliveries in between are not stored,
 /// because they matter only if all processes in one of these lists become faulty.
 pub(super) const MAX_TIMED_DELIVERIES: usize = 8;
 
-/// A record for each message that was broadcast or delivered in a group.
+/// A record for each message that was multicast or delivered in a group.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct MessageTable<P> {
     pub(super) nodes: u32,
     pub(super) failures: FailurePattern,
     /// The records, by sender and payload.
     pub(super) records: BTreeMap<(NodeId, P), MessageRecord>,
-    /// Whether records keep a [`Timing`] for each broadcast.
+    /// Whether records keep a [`Timing`] for each multicast.
     is_timed: bool,
 }
 
-/// The broadcasts and deliveries of one message, or of several identical messages.
+/// The multicasts and deliveries of one message, or of several identical messages.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct MessageRecord {
-    /// The number of times that the message was broadcast.
-    pub(super) broadcast_count: u32,
-    pub(super) last_broadcast: Option<Ignored<Moment>>,
-    /// One entry per broadcast, if the table is timed. The k-th delivery at a process belongs to the k-th broadcast.
+    /// The number of times that the message was multicast.
+    pub(super) multicast_count: u32,
+    pub(super) last_multicast: Option<Ignored<Moment>>,
+    /// One entry per multicast, if the table is timed. The k-th delivery at a process belongs to the k-th multicast.
     timings: Vec<Ignored<Timing>>,
     /// The number of deliveries at all processes, excluding duplicates.
     pub(super) delivered: u64,
@@ -47,13 +47,13 @@ pub(super) struct MessageRecord {
     repeated: BTreeMap<NodeId, (Moment, u32)>,
 }
 
-/// The time of one broadcast and the times of its deliveries. Identical broadcasts have separate timings.
+/// The time of one multicast and the times of its deliveries. Identical multicasts have separate timings.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Timing {
-    pub(super) broadcast: Option<Moment>,
+    pub(super) multicast: Option<Moment>,
     /// The first deliveries.
     pub(super) first: Vec<(Moment, NodeId)>,
-    /// The last deliveries, except those by processes that joined after the broadcast.
+    /// The last deliveries, except those by processes that joined after the multicast.
     pub(super) last: VecDeque<(Moment, NodeId)>,
     /// The delivery by the sender.
     pub(super) own: Option<(Moment, NodeId)>,
@@ -64,7 +64,7 @@ impl Timing {
         if self.first.len() < MAX_TIMED_DELIVERIES {
             self.first.push((moment, node));
         }
-        if failures.is_member_since(node, self.broadcast.unwrap_or(moment)) {
+        if failures.is_member_since(node, self.multicast.unwrap_or(moment)) {
             if self.last.len() == MAX_TIMED_DELIVERIES {
                 self.last.pop_front();
             }
@@ -110,17 +110,17 @@ impl<P: Payload> MessageTable<P> {
     pub(super) fn observe<G: Guarantee>(
         &mut self,
         moment: Moment,
-        observation: &Observation<'_, Multicast<P, G>>,
+        observation: &Observation<'_, MulticastPort<P, G>>,
     ) -> Option<(&MessageRecord, u32)> {
         self.failures.observe(moment, observation);
         match *observation {
-            Observation::Requested(node, Broadcast(payload)) => {
+            Observation::Requested(node, Multicast(payload)) => {
                 let record = self.records.entry((node, payload.clone())).or_default();
                 if self.is_timed {
                     record.start_timing(moment, &self.failures, self.nodes);
                 }
-                record.broadcast_count += 1;
-                record.last_broadcast = Some(Ignored(moment));
+                record.multicast_count += 1;
+                record.last_multicast = Some(Ignored(moment));
                 None
             }
             Observation::Indicated(node, Deliver { origin, payload })
@@ -132,7 +132,7 @@ impl<P: Payload> MessageTable<P> {
                     return None;
                 }
                 let times = record.counts.add(node, self.nodes);
-                // Deliveries beyond the number of broadcasts are duplicates, which no other process has to deliver.
+                // Deliveries beyond the number of multicasts are duplicates, which no other process has to deliver.
                 if times <= record.max_deliveries() {
                     record.delivered += 1;
                     if self.is_timed {
@@ -170,8 +170,8 @@ impl<P: Payload> MessageTable<P> {
         last.rfind(|(_, node)| self.failures.is_correct_member_since(*node, moment))
     }
 
-    /// Checks the obligations that `obligation_for` returns. The closure is called once per broadcast. Its arguments
-    /// are the sender, the message's record, the 1-based index among identical broadcasts, and the timing.
+    /// Checks the obligations that `obligation_for` returns. The closure is called once per multicast. Its arguments
+    /// are the sender, the message's record, the 1-based index among identical multicasts, and the timing.
     pub(super) fn check_deadlines(
         &self,
         end: &RunEnd,
@@ -183,12 +183,12 @@ impl<P: Payload> MessageTable<P> {
                 let Some(obligation) = obligation_for(*origin, record, number, timing) else {
                     continue;
                 };
-                last_checked = Some((payload, obligation.broadcast));
+                last_checked = Some((payload, obligation.multicast));
                 let (status, nodes) = obligation.status(end);
                 outcomes.add(obligation.since, status, &nodes, &|| {
                     let payload = match number {
                         1 => summary(payload),
-                        _ => format!("{} (broadcast {number})", summary(payload)),
+                        _ => format!("{} (multicast {number})", summary(payload)),
                     };
                     obligation.describe(status, &node_list(&nodes), *origin, &payload)
                 });
@@ -196,10 +196,10 @@ impl<P: Payload> MessageTable<P> {
         }
         let correct = self.correct().count();
         let held = match (outcomes.count, last_checked) {
-            (1, Some((payload, broadcast))) => {
+            (1, Some((payload, multicast))) => {
                 let (payload, members) = (
                     summary(payload),
-                    self.correct_members_since(broadcast).count(),
+                    self.correct_members_since(multicast).count(),
                 );
                 let held = format!("{members} of {members} correct nodes delivered {payload}");
                 match correct - members {
@@ -217,8 +217,8 @@ impl<P: Payload> MessageTable<P> {
 #[derive(Clone, Debug, Hash)]
 pub(super) struct DeliveryObligation {
     pub(super) since: Moment,
-    /// The moment of the broadcast. The obligation applies only to processes that were members at that moment.
-    pub(super) broadcast: Moment,
+    /// The moment of the multicast. The obligation applies only to processes that were members at that moment.
+    pub(super) multicast: Moment,
     /// The process that triggered the obligation, and the verb for its action in the report, such as `delivered`.
     pub(super) trigger: (NodeId, &'static str),
     /// The processes that have not delivered the message.
@@ -275,7 +275,7 @@ impl MessageRecord {
         *repeated <= self.counts.count(node)
     }
 
-    /// Returns the timing of one of the identical broadcasts. `number` is its 1-based index.
+    /// Returns the timing of one of the identical multicasts. `number` is its 1-based index.
     fn timing(&mut self, number: u32) -> &mut Timing {
         let number = number as usize;
         if self.timings.len() < number {
@@ -286,16 +286,16 @@ impl MessageRecord {
         &mut self.timings[number - 1]
     }
 
-    /// Starts the timing of the next broadcast.
+    /// Starts the timing of the next multicast.
     fn start_timing(&mut self, moment: Moment, failures: &FailurePattern, nodes: u32) {
-        self.timing(self.broadcast_count + 1).broadcast = Some(moment);
-        let Some(Ignored(previous)) = self.last_broadcast else {
+        self.timing(self.multicast_count + 1).multicast = Some(moment);
+        let Some(Ignored(previous)) = self.last_multicast else {
             return;
         };
-        // A process that joined after the previous broadcast skips the earlier identical messages.
+        // A process that joined after the previous multicast skips the earlier identical messages.
         for node in failures.correct_members_since(nodes, moment) {
             while !failures.is_member_since(node, previous)
-                && self.delivery_count(node) < self.broadcast_count
+                && self.delivery_count(node) < self.multicast_count
             {
                 self.counts.add(node, nodes);
             }
@@ -303,9 +303,9 @@ impl MessageRecord {
     }
 
     /// Returns the number of times that a process may deliver the message. The limit is 1 for a message that was never
-    /// broadcast, because its first delivery is not a duplicate.
+    /// multicast, because its first delivery is not a duplicate.
     pub(super) fn max_deliveries(&self) -> u32 {
-        self.broadcast_count.max(1)
+        self.multicast_count.max(1)
     }
 
     /// Returns the number of times that `node` has delivered the message.

@@ -1,7 +1,7 @@
 //! Multicast properties and their checkers (CGR ch. 3).
 //!
 //! The textbook definitions assume that messages are unique, but workloads repeat payloads. The checkers therefore
-//! count: two broadcasts of the same payload by the same process are two identical messages, and each may be delivered
+//! count: two multicasts of the same payload by the same process are two identical messages, and each may be delivered
 //! once.
 //!
 //! A process is correct if it does not crash permanently and never deviates from its algorithm. At the instant of its
@@ -11,13 +11,11 @@
 //! order, so it is no longer checked. Deliveries before a crash are checked, because the same run without that crash
 //! would violate the order.
 //!
-//! FIFO and causal order also apply to a process that omits messages. They stop applying to the broadcasts of a process
+//! FIFO and causal order also apply to a process that omits messages. They stop applying to the multicasts of a process
 //! once it recovers, joins or becomes Byzantine. Total order compares two processes only while neither has had any
 //! fault.
 
 mod agreement;
-mod broadcast_order;
-mod broadcast_queue;
 mod common;
 mod consistency;
 mod dissemination;
@@ -25,6 +23,8 @@ mod dissemination;
 mod harness;
 mod latency;
 mod message_table;
+mod multicast_order;
+mod multicast_queue;
 mod no_creation;
 mod no_duplication;
 #[cfg(test)]
@@ -39,17 +39,17 @@ use sim_core::kernel::port::{Guarantee, Payload};
 use sim_core::kernel::property::{Adapted, Property, PropertyInfo};
 
 use super::port::{
-    BestEffort, ByzantineReliable, CausalOrder, Consistent, FifoOrder, Multicast, Probabilistic,
-    Reliable, TotalOrder, Uniform,
+    BestEffort, ByzantineReliable, CausalOrder, Consistent, FifoOrder, MulticastPort,
+    Probabilistic, Reliable, TotalOrder, Uniform,
 };
 use crate::property_table::properties;
 use agreement::Agreement;
-use broadcast_order::BroadcastOrder;
 use common::Port;
 use consistency::consistency;
 pub use dissemination::Dissemination;
 pub use latency::DeliveryLatency;
 use message_table::MessageTable;
+use multicast_order::MulticastOrder;
 use no_creation::no_creation;
 use no_duplication::NoDuplication;
 use total_order::TotalOrderChecker;
@@ -61,7 +61,7 @@ use validity::Validity;
 pub trait Guarantees: Guarantee {
     /// The guaranteed properties, with their numbers in the literature.
     const GUARANTEED: &'static [PropertyInfo];
-    /// The processes that must deliver a message that a correct process broadcasts.
+    /// The processes that must deliver a message that a correct process multicasts.
     const VALIDITY: RequiredReceivers;
 }
 
@@ -162,35 +162,35 @@ properties! {
     fn port_checker<P: Payload>(nodes: u32, receivers: RequiredReceivers) -> Port<P>;
 
     Safety no_creation("RB3") as NO_CREATION => no_creation(),
-        "If a process delivers a message with sender p, then p previously broadcast it.";
+        "If a process delivers a message with sender p, then p previously multicast it.";
     Safety no_duplication("RB2") as NO_DUPLICATION => NoDuplication::new(MessageTable::new(nodes)),
         "No message is delivered more than once. Repeating a logged delivery at recovery does not count.";
     Liveness validity("BEB1") as VALIDITY_FOR_ALL =>
         Validity { receivers, table: MessageTable::timed(nodes) },
-        "If a correct process broadcasts a message, every correct process eventually delivers it.";
+        "If a correct process multicasts a message, every correct process eventually delivers it.";
     Liveness agreement("RB4") as AGREEMENT =>
         Agreement { uniform: false, table: MessageTable::timed(nodes) },
         "If a correct process delivers a message, every correct process eventually delivers it.";
     Liveness uniform_agreement("URB4") as UNIFORM_AGREEMENT =>
         Agreement { uniform: true, table: MessageTable::timed(nodes) },
         "If any process, correct or faulty, delivers a message, every correct process eventually delivers it.";
-    Safety fifo_order("FRB5") as FIFO_ORDER => BroadcastOrder::fifo(nodes),
-        "If a process broadcasts one message before another, no correct process delivers the second unless it has delivered the first.";
-    Safety causal_order("CRB5") as CAUSAL_ORDER => BroadcastOrder::causal(nodes),
+    Safety fifo_order("FRB5") as FIFO_ORDER => MulticastOrder::fifo(nodes),
+        "If a process multicasts one message before another, no correct process delivers the second unless it has delivered the first.";
+    Safety causal_order("CRB5") as CAUSAL_ORDER => MulticastOrder::causal(nodes),
         "No process delivers a message unless it has delivered every message that potentially caused it.";
     Safety total_order("TOB5") as TOTAL_ORDER => TotalOrderChecker::new(nodes),
         "If two correct processes deliver the same two messages, they deliver them in the same order.";
     // This differs from `no_creation` only for Byzantine processes, which the checker ignores.
     Safety integrity("BCB3") as INTEGRITY => no_creation(),
-        "If a correct process delivers a message with a correct sender p, then p previously broadcast it.";
+        "If a correct process delivers a message with a correct sender p, then p previously multicast it.";
     Safety consistency("BCB4") as CONSISTENCY => consistency(nodes),
-        "No two correct processes deliver different messages for one broadcast, even if its sender is Byzantine.";
+        "No two correct processes deliver different messages for one multicast, even if its sender is Byzantine.";
     Liveness totality("BRB5") as TOTALITY => Totality::new(nodes),
         "If some correct process delivers a message, every correct process eventually delivers a message.";
 }
 
 const VALIDITY: PropertyInfo = PropertyInfo {
-    description: "If a correct process broadcasts a message, it eventually delivers the message itself.",
+    description: "If a correct process multicasts a message, it eventually delivers the message itself.",
     ..VALIDITY_FOR_ALL.numbered("RB1")
 };
 
@@ -199,7 +199,7 @@ const VALIDITY: PropertyInfo = PropertyInfo {
 pub fn checker<P: Payload, G: Guarantees>(
     name: &str,
     nodes: u32,
-) -> Option<Box<dyn Property<Multicast<P, G>>>> {
+) -> Option<Box<dyn Property<MulticastPort<P, G>>>> {
     let property = port_checker::<P>(name, nodes, G::VALIDITY)?;
     let adapted = Adapted::new(property, |request| Some(request), |delivery| Some(delivery));
     Some(Box::new(adapted))

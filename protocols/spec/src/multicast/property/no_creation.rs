@@ -9,27 +9,27 @@ use sim_core::kernel::property::{Checker, Observation, always};
 use sim_core::kernel::summary::summary;
 
 use super::common::Port;
-use crate::multicast::port::{Broadcast, Deliver};
+use crate::multicast::port::{Deliver, Multicast};
 
-/// Checks that if a process delivers a message with sender p, then p previously broadcast that message.
+/// Checks that if a process delivers a message with sender p, then p previously multicast that message.
 ///
 /// A delivery is ignored if the sender or the receiver is Byzantine, because the Byzantine version of the property
 /// (integrity) applies only to correct senders and receivers.
 pub(super) fn no_creation<P: Payload>() -> impl Checker<Port<P>> {
-    let broadcasts = BTreeSet::<(NodeId, P)>::new();
-    always::<Port<P>, _>("delivery", broadcasts, |broadcasts, cx, observation| {
+    let multicasts = BTreeSet::<(NodeId, P)>::new();
+    always::<Port<P>, _>("delivery", multicasts, |multicasts, cx, observation| {
         match *observation {
-            Observation::Requested(node, Broadcast(payload)) => {
-                broadcasts.insert((node, payload.clone()));
+            Observation::Requested(node, Multicast(payload)) => {
+                multicasts.insert((node, payload.clone()));
             }
             Observation::Indicated(node, Deliver { origin, payload })
                 if !cx.failures.is_untrusted(*origin) =>
             {
                 cx.count();
-                if !broadcasts.contains(&(*origin, payload.clone())) {
+                if !multicasts.contains(&(*origin, payload.clone())) {
                     let (receiver, payload, origin) = (node.0, summary(payload), origin.0);
                     let description = format!(
-                        "node {receiver} delivered {payload} from node {origin}, which never broadcast it"
+                        "node {receiver} delivered {payload} from node {origin}, which never multicast it"
                     );
                     return cx.violation(&[node], description);
                 }

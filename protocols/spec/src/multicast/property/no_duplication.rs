@@ -12,12 +12,12 @@ use super::common::Port;
 use super::message_table::{MessageRecord, MessageTable};
 use crate::multicast::port::Deliver;
 
-/// Checks that no process delivers a message more often than it was broadcast. A message that was never broadcast may
+/// Checks that no process delivers a message more often than it was multicast. A message that was never multicast may
 /// be delivered once.
 ///
 /// Deliveries by Byzantine processes are ignored. A Byzantine sender may replace the payload of each requested
-/// broadcast, and may use the same payload twice. A repeated payload from such a sender is therefore a duplicate only
-/// if the receiver has delivered more messages from that sender, in total, than the sender was requested to broadcast.
+/// multicast, and may use the same payload twice. A repeated payload from such a sender is therefore a duplicate only
+/// if the receiver has delivered more messages from that sender, in total, than the sender was requested to multicast.
 ///
 /// At the instant of its recovery, a process may repeat each of its earlier deliveries once.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -38,19 +38,19 @@ impl<P: Payload> NoDuplication<P> {
     }
 
     /// Returns a payload from the Byzantine `sender` that `node` has delivered too often. Returns `None` if `node` has
-    /// delivered no more messages from `sender`, in total, than `sender` was requested to broadcast.
+    /// delivered no more messages from `sender`, in total, than `sender` was requested to multicast.
     fn find_duplicate(&self, sender: NodeId, node: NodeId) -> Option<(&P, &MessageRecord)> {
         let all = self.table.records.iter();
         let mut own = all.filter_map(|((origin, payload), record)| {
             (*origin == sender).then_some((payload, record))
         });
-        let broadcasts: u32 = own.clone().map(|(_, record)| record.broadcast_count).sum();
+        let multicasts: u32 = own.clone().map(|(_, record)| record.multicast_count).sum();
         let delivered: u32 = own
             .clone()
             .map(|(_, record)| record.delivery_count(node))
             .sum();
         own.find(|(_, record)| {
-            delivered > broadcasts && record.delivery_count(node) > record.max_deliveries()
+            delivered > multicasts && record.delivery_count(node) > record.max_deliveries()
         })
     }
 }
@@ -88,7 +88,7 @@ impl<P: Payload> Property<Port<P>> for NoDuplication<P> {
         let frequency = if limit == 1 { "once" } else { "less often" };
         let (receiver, payload) = (node.0, summary(payload));
         let description = format!(
-            "node {receiver} delivered {payload} {times} times, but it was broadcast {frequency}"
+            "node {receiver} delivered {payload} {times} times, but it was multicast {frequency}"
         );
         Err(Violation::new(moment, &[*node], description))
     }

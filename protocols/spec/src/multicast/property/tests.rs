@@ -4,12 +4,12 @@ use sim_core::kernel::id::NodeId;
 use sim_core::kernel::property::Observation;
 
 use super::checker;
-use crate::multicast::{BestEffort, Broadcast, Deliver, Multicast};
+use crate::multicast::{BestEffort, Deliver, Multicast, MulticastPort};
 use crate::test_support::is_violated;
 
-type Port = Multicast<u8, BestEffort>;
+type Port = MulticastPort<u8, BestEffort>;
 
-const BROADCAST: Observation<'_, Port> = Observation::Requested(NodeId(0), &Broadcast(7));
+const MULTICAST: Observation<'_, Port> = Observation::Requested(NodeId(0), &Multicast(7));
 
 const fn deliver(node: u32) -> Observation<'static, Port> {
     Observation::Indicated(
@@ -29,13 +29,13 @@ fn violates_both(nodes: u32, history: &[(u64, Observation<'_, Port>)]) -> bool {
 }
 
 #[test]
-fn each_identical_broadcast_has_its_own_deadline() {
+fn each_identical_multicast_has_its_own_deadline() {
     let history = |first| {
         [
-            (0, BROADCAST),
+            (0, MULTICAST),
             (0, deliver(0)),
             (first, deliver(1)),
-            (200, BROADCAST),
+            (200, MULTICAST),
             (200, deliver(0)),
             (210, deliver(1)),
         ]
@@ -50,7 +50,7 @@ fn crash_of_last_deliverer_does_not_hide_late_delivery() {
     assert!(violates_both(
         3,
         &[
-            (0, BROADCAST),
+            (0, MULTICAST),
             (0, deliver(0)),
             (150, deliver(1)),
             (160, deliver(2)),
@@ -60,14 +60,14 @@ fn crash_of_last_deliverer_does_not_hide_late_delivery() {
 }
 
 #[test]
-fn new_member_skips_identical_broadcasts_before_its_join() {
+fn new_member_skips_identical_multicasts_before_its_join() {
     let history = [
         (0, Observation::Absent(NodeId(1))),
         (0, Observation::Crashed(NodeId(1))),
-        (0, BROADCAST),
+        (0, MULTICAST),
         (0, deliver(0)),
         (10, Observation::Recovered(NodeId(1))),
-        (20, BROADCAST),
+        (20, MULTICAST),
         (20, deliver(0)),
         (30, deliver(1)),
     ];
@@ -86,7 +86,7 @@ fn consistency_ignores_a_process_that_omits_messages() {
     );
     let history = [
         (0, Observation::Omitted(NodeId(1))),
-        (0, BROADCAST),
+        (0, MULTICAST),
         (1, deliver(0)),
         (2, other),
     ];

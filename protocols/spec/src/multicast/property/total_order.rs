@@ -19,7 +19,7 @@ use sim_core::kernel::property::{
 use sim_core::kernel::summary::summary;
 
 use super::common::{Port, order_held};
-use crate::multicast::port::{Broadcast, Deliver};
+use crate::multicast::port::{Deliver, Multicast};
 
 /// The number of recent deliveries that are stored per process, so that a violation can name the conflicting message.
 const MAX_RECENT_DELIVERIES: usize = 64;
@@ -28,7 +28,7 @@ const MAX_RECENT_DELIVERIES: usize = 64;
 ///
 /// As in the textbook definition, processes are compared pairwise. A message that only one of the two delivers is
 /// unconstrained, and a single global order need not exist. For identical messages, the k-th delivery at one process is
-/// matched to the k-th delivery at the other. Other properties check for deliveries beyond the number of broadcasts.
+/// matched to the k-th delivery at the other. Other properties check for deliveries beyond the number of multicasts.
 ///
 /// The checker stores only the messages that some fault-free process has not delivered yet.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -46,8 +46,8 @@ pub(super) struct TotalOrderChecker<P> {
 /// A message, or several identical messages, that some process has not delivered yet.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 struct UnstableMessage {
-    broadcast_count: usize,
-    /// For each delivered broadcast, its position in each process's delivery order. Positions start at 1, and 0 means
+    multicast_count: usize,
+    /// For each delivered multicast, its position in each process's delivery order. Positions start at 1, and 0 means
     /// undelivered.
     copies: Vec<Vec<u64>>,
 }
@@ -138,12 +138,12 @@ impl<P: Payload> TotalOrderChecker<P> {
 }
 
 impl UnstableMessage {
-    /// Finds the oldest identical broadcast that `node` has not delivered, and returns its entry in `copies`. Returns
+    /// Finds the oldest identical multicast that `node` has not delivered, and returns its entry in `copies`. Returns
     /// `None` if `node` has delivered all of them.
     fn next(&mut self, node: NodeId, nodes: u32) -> Option<&mut Vec<u64>> {
         let position = match self.copies.iter().position(|copy| copy[node.index()] == 0) {
             Some(position) => position,
-            None if self.copies.len() < self.broadcast_count => {
+            None if self.copies.len() < self.multicast_count => {
                 self.copies.push(vec![0; nodes as usize]);
                 self.copies.len() - 1
             }
@@ -152,7 +152,7 @@ impl UnstableMessage {
         Some(&mut self.copies[position])
     }
 
-    /// Returns whether every fault-free process has delivered the message as often as it was broadcast.
+    /// Returns whether every fault-free process has delivered the message as often as it was multicast.
     fn is_stable(&self, failures: &FailurePattern, nodes: u32) -> bool {
         let by_all = |copy: &Vec<u64>| {
             let mut checked = (0..nodes)
@@ -160,7 +160,7 @@ impl UnstableMessage {
                 .filter(|n| failures.is_fault_free(*n));
             checked.all(|node| copy[node.index()] > 0)
         };
-        self.copies.len() == self.broadcast_count && self.copies.iter().all(by_all)
+        self.copies.len() == self.multicast_count && self.copies.iter().all(by_all)
     }
 }
 
@@ -190,11 +190,11 @@ impl<P: Payload> Property<Port<P>> for TotalOrderChecker<P> {
         observation: &Observation<'_, Port<P>>,
     ) -> Result<(), Violation> {
         match *observation {
-            Observation::Requested(node, Broadcast(payload)) => {
+            Observation::Requested(node, Multicast(payload)) => {
                 self.unstable
                     .entry((node, payload.clone()))
                     .or_default()
-                    .broadcast_count += 1;
+                    .multicast_count += 1;
             }
             Observation::Indicated(node, Deliver { origin, payload }) => {
                 if self.failures.is_fault_free(node)
@@ -242,7 +242,7 @@ mod tests {
     fn harness() -> Harness<TotalOrderChecker<u32>> {
         let mut harness = Harness::new(TotalOrderChecker::new(4));
         for payload in 1..=4 {
-            harness.broadcast(0, payload);
+            harness.multicast(0, payload);
         }
         harness
     }
@@ -261,7 +261,7 @@ mod tests {
         );
     }
 
-    /// The order may differ from the broadcast order and may have gaps. A cycle across three processes is allowed if no
+    /// The order may differ from the multicast order and may have gaps. A cycle across three processes is allowed if no
     /// pair disagrees.
     #[test]
     fn only_common_messages_are_compared() {
@@ -281,7 +281,7 @@ mod tests {
         let mut harness = Harness::new(TotalOrderChecker::new(4));
         let all = (0..100).map(|payload| (0, payload)).collect::<Vec<_>>();
         for (origin, payload) in &all {
-            harness.broadcast(*origin, *payload);
+            harness.multicast(*origin, *payload);
         }
         harness.deliver_all(0, &all);
         harness.deliver_all(1, &all[1..]);
@@ -298,7 +298,7 @@ mod tests {
     #[test]
     fn identical_messages_are_matched_in_order() {
         let mut harness = harness();
-        harness.broadcast(0, 1);
+        harness.multicast(0, 1);
         harness.deliver_all(1, &[(0, 1), (0, 2), (0, 1)]);
         harness.deliver_all(2, &[(0, 1), (0, 2), (0, 1), (0, 1), (0, 2)]);
         let mut twice = self::harness();

@@ -13,10 +13,10 @@ use super::common::Port;
 use super::message_table::MessageTable;
 use crate::multicast::port::Deliver;
 
-/// Checks that if a correct process delivers a message for a broadcast, every correct process eventually delivers a
-/// message for that broadcast. The messages need not be equal; the `consistency` property checks that separately.
+/// Checks that if a correct process delivers a message for a multicast, every correct process eventually delivers a
+/// message for that multicast. The messages need not be equal; the `consistency` property checks that separately.
 ///
-/// Cachin, Guerraoui and Rodrigues use a separate instance for each broadcast. The port has no instance IDs, so this
+/// Cachin, Guerraoui and Rodrigues use a separate instance for each multicast. The port has no instance IDs, so this
 /// checker applies agreement to delivery counts: if a correct process delivers k messages from a sender, every correct
 /// process must eventually deliver k messages from that sender. Like the agreement checker, it stores less than 1 KiB
 /// per message.

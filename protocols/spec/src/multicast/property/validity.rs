@@ -6,21 +6,21 @@ use sim_core::kernel::property::{CheckResult, Moment, Observation, Property, Run
 use super::common::Port;
 use super::message_table::{DeliveryObligation, MessageTable};
 
-/// The processes that must deliver a message that a correct process broadcasts.
+/// The processes that must deliver a message that a correct process multicasts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum RequiredReceivers {
-    /// Every correct process, as in best-effort broadcast.
+    /// Every correct process, as in best-effort multicast.
     AllCorrect,
-    /// Only the sender, as in reliable broadcast. Agreement then extends the delivery to the other processes.
+    /// Only the sender, as in reliable multicast. Agreement then extends the delivery to the other processes.
     Sender,
 }
 
-/// Checks that if a correct process broadcasts a message, the required receivers eventually deliver it. Depending on
+/// Checks that if a correct process multicasts a message, the required receivers eventually deliver it. Depending on
 /// the guarantee, these are all correct processes or only the sender.
 ///
-/// Each of several identical broadcasts has its own deadline, and the k-th delivery at a process belongs to the k-th
-/// broadcast. A delivery that precedes its broadcast violates `no_creation` or `no_duplication`, not validity.
-/// Processes that joined after the broadcast are exempt.
+/// Each of several identical multicasts has its own deadline, and the k-th delivery at a process belongs to the k-th
+/// multicast. A delivery that precedes its multicast violates `no_creation` or `no_duplication`, not validity.
+/// Processes that joined after the multicast are exempt.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Validity<P> {
     pub(super) receivers: RequiredReceivers,
@@ -41,8 +41,8 @@ impl<P: Payload> Property<Port<P>> for Validity<P> {
         let table = &self.table;
         let result = table.check_deadlines(end, &|origin, record, number, timing| {
             let is_sender_correct =
-                |broadcast: &_| table.failures.is_correct_member_since(origin, *broadcast);
-            let since = timing.broadcast.filter(is_sender_correct)?;
+                |multicast: &_| table.failures.is_correct_member_since(origin, *multicast);
+            let since = timing.multicast.filter(is_sender_correct)?;
             let is_missing = |node: &_| record.delivery_count(*node) < number;
             let (missing, last) = match self.receivers {
                 RequiredReceivers::AllCorrect => (
@@ -59,8 +59,8 @@ impl<P: Payload> Property<Port<P>> for Validity<P> {
             };
             Some(DeliveryObligation {
                 since,
-                broadcast: since,
-                trigger: (origin, "broadcast"),
+                multicast: since,
+                trigger: (origin, "multicast"),
                 missing,
                 last,
             })
