@@ -1,4 +1,4 @@
-//! What a run reports about its faults: the selected nodes, the reason that a fault never fired, and faults outside the
+//! Fault reports: the selected nodes, the reason that a fault never fired, and faults outside the
 //! protocol's fault model.
 
 use builtin::builtin_registry;

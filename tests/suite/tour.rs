@@ -6,6 +6,8 @@ use std::path::Path;
 
 use scenarios::testing::runs;
 
+#[path = "../tour/acked.rs"]
+mod acked;
 #[path = "../../udp/examples/hello.rs"]
 mod hello;
 #[path = "../tour/tickets.rs"]
@@ -38,6 +40,30 @@ fn guide_matches_tickets_source() {
             "docs/custom-ports.md does not match {file}"
         );
     }
+}
+
+/// The code blocks of the tutorial form a protocol that passes its scenario and fails the variant with the bug.
+#[test]
+fn protocol_tutorial_works() {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR"));
+    let read = |file: &str| {
+        let text = fs::read_to_string(root.join(file)).expect("the file should be readable");
+        text.replace("\r\n", "\n")
+    };
+    let page = read("../docs/writing-a-protocol.md");
+    for (fence, file) in [
+        ("```rust\n", "tour/acked.rs"),
+        ("```ron\n", "tour/acked.ron"),
+    ] {
+        let blocks = page
+            .split(fence)
+            .skip(1)
+            .filter_map(|it| it.split("```").next());
+        assert_eq!(blocks.collect::<Vec<_>>().join("\n"), read(file));
+    }
+    // `runs` panics unless each variant has its expected verdict.
+    let runs = runs(&acked::registry(), root.join("tour/acked.ron"));
+    assert_eq!(runs.len(), 2);
 }
 
 /// The hosted protocol example works as documented.

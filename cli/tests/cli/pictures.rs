@@ -299,7 +299,6 @@ fn runs_are_plotted_from_their_traces() {
 fn guide_images_match_their_commands() {
     let directory = temp_dir();
     let dir = directory.path();
-    let committed = repository_root().join("viz/pictures");
     run_successfully(
         dir,
         &[
@@ -374,19 +373,47 @@ fn guide_images_match_their_commands() {
         images.push(image);
     }
     for name in images {
-        let name = format!("{name}.svg");
-        let name = name.as_str();
-        let rendered = fs::read_to_string(dir.join(name)).expect("the chart should be readable");
-        if std::env::var("INSTA_UPDATE").is_ok_and(|update| update == "always") {
-            fs::write(committed.join(name), &rendered).expect("writing the file should succeed");
-        }
-        let committed =
-            fs::read_to_string(committed.join(name)).expect("the chart should be readable");
-        assert!(
-            rendered == committed.replace("\r\n", "\n"),
-            "{name} is out of date (set INSTA_UPDATE=always to update it)"
-        );
+        assert_image_is_current(dir, &format!("{name}.svg"));
     }
+}
+
+#[test]
+#[ignore = "slow: repeats the commands of the tutorials"]
+fn tutorial_images_match_their_commands() {
+    let tutorials = "snapshots complexity links multicast gossip clocks byzantine rpc".split(' ');
+    for page in tutorials
+        .map(|it| format!("tutorial-{it}"))
+        .chain(["first-scenario".to_owned()])
+    {
+        let directory = temp_dir();
+        let page = fs::read_to_string(repository_root().join(format!("docs/{page}.md")))
+            .expect("the page should be readable");
+        for line in page
+            .lines()
+            .filter_map(|line| line.strip_prefix("$ stormglass "))
+        {
+            let words = shlex::split(line).expect("the quotes should be balanced");
+            let words: Vec<&str> = words.iter().map(String::as_str).collect();
+            run_in(directory.path(), &words);
+            for image in words.iter().filter(|word| word.ends_with(".svg")) {
+                assert_image_is_current(directory.path(), image);
+            }
+        }
+    }
+}
+
+/// Compares an image in `dir` with the committed one.
+fn assert_image_is_current(dir: &Path, name: &str) {
+    let path = repository_root().join("viz/pictures").join(name);
+    let rendered = fs::read_to_string(dir.join(name)).expect("the image should be readable");
+    if std::env::var("INSTA_UPDATE").is_ok_and(|update| update == "always") {
+        fs::write(&path, &rendered).expect("writing the file should succeed");
+    }
+    let committed = fs::read_to_string(path).expect("the image should be readable");
+    assert!(
+        rendered == committed.replace("\r\n", "\n"),
+        "{name} is out of date (set INSTA_UPDATE=always to update it)"
+    );
 }
 
 /// The library's sweeps reproduce the values from the papers that they cite.

@@ -475,7 +475,7 @@ impl Plan {
             .extend(fields.map(|(value, _)| value.clone()));
         scenario.trace = TraceLevel::Off;
         scenario.measure.clone_from(&self.measure);
-        // A variant can have predictions of its own.
+        // A variant can have its own predictions.
         let predicted = scenario.sweep.theory.iter().map(|it| it.metric.clone());
         scenario.measure.extend(predicted);
         Ok(scenario)
