@@ -4,7 +4,7 @@ use std::path::Path;
 use std::process::exit;
 use std::sync::LazyLock;
 
-use clap::error::{ContextKind, ContextValue};
+use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use scenarios::registry::Registry;
 use sim_core::trace::MODEL_VERSION;
@@ -140,6 +140,19 @@ const COMMAND_HINTS: &[(&str, &str)] = &[
         "report",
         "`stormglass view` writes the report of a sweep or of a directory of runs",
     ),
+    (
+        "fuzz",
+        "`stormglass check FILE --chaos` searches for failures",
+    ),
+    (
+        "search",
+        "`stormglass check FILE` searches for failures, and `stormglass explain WORD` searches the reference",
+    ),
+    (
+        "snapshot",
+        "`stormglass run FILE --snapshot`, or `--update-snapshots`",
+    ),
+    ("bench", "`stormglass sweep FILE -s n=4,8,16`"),
     ("judge", "use `stormglass check-history FILE`"),
     (
         "test",
@@ -173,7 +186,29 @@ const COMMAND_HINTS: &[(&str, &str)] = &[
 ];
 
 /// Flags that users may try by mistake, each with a hint about the correct usage.
-const FLAG_HINTS: [(&str, &str, &str); 4] = [
+const FLAG_HINTS: &[(&str, &str, &str)] = &[
+    (
+        "run",
+        "--udp",
+        "`stormglass udp run FILE` runs a scenario over UDP",
+    ),
+    ("run", "--format", "`--json` prints the result as JSON"),
+    (
+        "run",
+        "--verbose",
+        "`stormglass trace latest` prints every event of the last run",
+    ),
+    ("check", "--runs", "`--seeds N` sets the number of runs"),
+    (
+        "sweep",
+        "--runs",
+        "`--seeds N` sets the number of runs per point",
+    ),
+    (
+        "sweep",
+        "--metric",
+        "`--measure METRIC` adds a metric, and `-y METRIC` plots it",
+    ),
     (
         "run",
         "-s",
@@ -197,7 +232,7 @@ const FLAG_HINTS: [(&str, &str, &str); 4] = [
 ];
 
 /// Prints a usage error, with a hint if there is one, and exits.
-fn exit_with_error(error: clap::Error) -> ! {
+fn exit_with_error(mut error: clap::Error, registry: &Registry) -> ! {
     let command = match error.get(ContextKind::InvalidSubcommand) {
         Some(ContextValue::String(command)) => command.as_str(),
         _ => "",
@@ -228,10 +263,38 @@ fn exit_with_error(error: clap::Error) -> ! {
             _ => (),
         }
     }
-    let Some((_, hint)) = COMMAND_HINTS.iter().find(|(name, _)| *name == command) else {
-        error.exit()
-    };
-    exit_with_message(&format!("unknown command `{command}`: {hint}"))
+    if let Some((_, hint)) = COMMAND_HINTS.iter().find(|(name, _)| *name == command) {
+        exit_with_message(&format!("unknown command `{command}`: {hint}"));
+    }
+    if Cli::try_parse_from(["stormglass", "list", command]).is_ok() {
+        exit_with_message(&format!(
+            "unknown command `{command}`: use `stormglass list {command}`"
+        ));
+    }
+    if error.kind() == ErrorKind::UnknownArgument && flag.starts_with("--") {
+        let takes_scenario = ["run", "check", "sweep", "explore"]
+            .iter()
+            .any(|it| usage.contains(&format!(" {it} ")));
+        if let Some(path) = scenario_field(&flag[2..], registry).filter(|_| takes_scenario) {
+            exit_with_message(&format!(
+                "unknown option `{flag}`: `--set {path}=VALUE` sets that field of the scenario, and `-p NAME=VALUE` sets a parameter"
+            ));
+        }
+        // Clap's tip is to pass the unknown option as a value, which is almost never what the user meant.
+        error.remove(ContextKind::Suggested);
+    }
+    error.exit()
+}
+
+/// Returns the path of the scenario's field or network setting with this name.
+fn scenario_field(name: &str, registry: &Registry) -> Option<String> {
+    let fields = scenarios::format::describe(registry.entries());
+    let paths = [name.to_owned(), format!("network.{name}")];
+    paths.into_iter().find(|path| {
+        fields
+            .iter()
+            .any(|it| it.path == format!("scenario.{path}"))
+    })
 }
 
 fn exit_with_message(message: &str) -> ! {
@@ -315,7 +378,7 @@ pub fn parse_and_run(registry: &Registry) -> ! {
     let cli = command()
         .try_get_matches()
         .and_then(|it| Cli::from_arg_matches(&it));
-    let cli = cli.unwrap_or_else(|error| exit_with_error(error));
+    let cli = cli.unwrap_or_else(|error| exit_with_error(error, registry));
     let out = Console::new(cli.color, cli.quiet);
     let mut registry = registry.clone();
     registry.allows_bundled_programs |= cli.allow_programs;

@@ -1,7 +1,7 @@
 //! Snapshots: the text of a run that a test compares with a stored copy.
 //!
 //! A snapshot has two header lines, followed by the trace. Messages are numbered per channel, so an added or removed
-//! message does not change the lines of other channels. After the first [`FULL_LINES`] events, each event is reduced to
+//! message does not change the lines of other channels. Faults are named by kind instead of by index. After the first [`FULL_LINES`] events, each event is reduced to
 //! a checksum of two characters, which is enough to locate the first difference in a trace of any length.
 
 use std::collections::BTreeMap;
@@ -13,7 +13,7 @@ use sim_core::kernel::time::SimTime;
 use sim_core::trace::{Trace, TraceEvent, TraceEventKind, TraceSink, format_fingerprint, text};
 
 use crate::format::Scenario;
-use crate::run::{Run, RunOptions, fault_names, run_into};
+use crate::run::{Run, RunOptions, run_into, stable_fault_names};
 
 /// Number of events that a snapshot contains as text.
 pub const FULL_LINES: usize = 300;
@@ -119,7 +119,7 @@ pub fn trace_lines(scenario: &Scenario, range: Range<usize>) -> Vec<String> {
 fn for_each_line(scenario: &Scenario, mut visit: impl FnMut(SimTime, &str) + Send) -> Run {
     let mut sink = LineSink {
         chunk: Trace {
-            faults: fault_names(scenario),
+            faults: stable_fault_names(scenario),
             ..Trace::default()
         },
         sent: BTreeMap::new(),

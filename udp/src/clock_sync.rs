@@ -7,7 +7,7 @@
 //! during the round trip, so the error is half the round-trip time plus the responder's own error (Cristian,
 //! *Probabilistic clock synchronization*, 1989). Wall clocks play no part.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -40,11 +40,37 @@ pub struct Alignment {
     pub error: SimDuration,
 }
 
+impl Alignment {
+    /// The alignment that a node reports if its time was set by hand.
+    const MANUAL: Alignment = Alignment {
+        run: 0,
+        error: SimDuration::ZERO,
+    };
+
+    /// Returns whether the time originates from a node whose time was set by hand. The error is then relative to that
+    /// node only.
+    #[must_use]
+    pub const fn is_manual(self) -> bool {
+        self.run == Alignment::MANUAL.run
+    }
+}
+
+/// The peers that a starting node is waiting for.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct MissingPeers {
+    /// All peers that are not ready.
+    pub all: Vec<NodeId>,
+    /// The missing peers that are up, but run a different scenario.
+    pub mismatched: Vec<NodeId>,
+}
+
 /// A request for the time of the run, or a response.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub(crate) struct Probe {
     pub(crate) from: NodeId,
     pub(crate) to: NodeId,
+    /// A hash of the sender's scenario.
+    scenario: u64,
     /// A random number that identifies the requesting process, so that it ignores responses to an earlier one.
     nonce: u64,
     /// The time of the request on the requester's monotonic clock, in nanoseconds.
@@ -82,6 +108,9 @@ impl Probe {
 pub(crate) struct ClockSync {
     me: NodeId,
     peers: Vec<NodeId>,
+    scenario: u64,
+    /// The peers whose last probe was for a different scenario.
+    mismatched: BTreeSet<NodeId>,
     nonce: u64,
     /// The best estimate of time zero.
     estimate: Option<(i64, Alignment)>,
@@ -95,11 +124,13 @@ pub(crate) struct ClockSync {
 }
 
 impl ClockSync {
-    pub(crate) fn new(me: NodeId, nodes: usize, nonce: u64) -> ClockSync {
+    pub(crate) fn new(me: NodeId, nodes: usize, scenario: u64, nonce: u64) -> ClockSync {
         let peers = (0..).take(nodes).map(NodeId).filter(|node| *node != me);
         ClockSync {
             me,
             peers: peers.collect(),
+            scenario,
+            mismatched: BTreeSet::new(),
             nonce,
             estimate: None,
             final_at: i64::MAX,
@@ -115,7 +146,7 @@ impl ClockSync {
         let now = (self.read_clock)();
         self.waiting
             .retain(|_, seen_at| now - *seen_at < PEER_TIMEOUT);
-        if self.me == NodeId(0) && self.estimate.is_none() && self.missing_peers().is_empty() {
+        if self.me == NodeId(0) && self.estimate.is_none() && self.missing_peers().all.is_empty() {
             let alignment = Alignment {
                 run: self.nonce,
                 error: SimDuration::ZERO,
@@ -130,6 +161,7 @@ impl ClockSync {
             self.outbound.extend(self.peers.iter().map(|to| Probe {
                 from: self.me,
                 to: *to,
+                scenario: self.scenario,
                 nonce: self.nonce,
                 requested_at: now,
                 kind: ProbeKind::Request {
@@ -141,10 +173,21 @@ impl ClockSync {
     }
 
     /// Returns the peers that this node is still waiting for.
-    pub(crate) fn missing_peers(&self) -> Vec<NodeId> {
+    pub(crate) fn missing_peers(&self) -> MissingPeers {
         let is_missing =
             |peer: &NodeId| self.estimate.is_none() && !self.waiting.contains_key(peer);
-        self.peers.iter().copied().filter(is_missing).collect()
+        MissingPeers {
+            all: self.peers.iter().copied().filter(is_missing).collect(),
+            mismatched: self.mismatched.iter().copied().filter(is_missing).collect(),
+        }
+    }
+
+    /// Assumes that the run will have lasted `elapsed` once this node has prepared its files.
+    pub(crate) fn assume(&mut self, elapsed: SimDuration) -> Clock {
+        let now = (self.read_clock)();
+        let epoch = (now + SETUP_TIME).saturating_sub_unsigned(elapsed.as_nanos());
+        (self.estimate, self.final_at) = (Some((epoch, Alignment::MANUAL)), now);
+        Clock::from_monotonic_epoch(epoch)
     }
 
     pub(crate) fn receive(&mut self, probe: Probe) {
@@ -152,16 +195,23 @@ impl ClockSync {
             return;
         }
         let now = (self.read_clock)();
+        let is_mismatched = probe.scenario != self.scenario;
+        match is_mismatched {
+            true => self.mismatched.insert(probe.from),
+            false => self.mismatched.remove(&probe.from),
+        };
         match (probe.kind, self.estimate) {
             (ProbeKind::Request { .. }, Some((epoch, alignment))) => self.outbound.push(Probe {
                 from: self.me,
                 to: probe.from,
+                scenario: self.scenario,
                 kind: ProbeKind::Response {
                     time: now.saturating_sub(epoch),
                     alignment,
                 },
                 ..probe
             }),
+            _ if is_mismatched => (),
             (ProbeKind::Request { knows_time: false }, None) => {
                 self.waiting.insert(probe.from, now);
             }
@@ -214,7 +264,7 @@ mod tests {
             let starts = [(); 3].map(|()| rng.random_range(0..3_000));
             let mut nodes = [0, 1, 2].map(|id| ClockSync {
                 read_clock: || LOCAL_TIME.get(),
-                ..ClockSync::new(NodeId(id), 3, id.into())
+                ..ClockSync::new(NodeId(id), 3, 0, id.into())
             });
             let (mut in_flight, mut finished) = (Vec::<(i64, Probe)>::new(), [false; 3]);
             for now in 0..6_000 {
@@ -258,5 +308,17 @@ mod tests {
                 );
             }
         }
+    }
+
+    #[test]
+    fn a_peer_with_another_scenario_is_not_ready() {
+        let [mut first, mut second] = [0, 1].map(|id| ClockSync::new(NodeId(id), 2, id.into(), 7));
+        second.poll();
+        second
+            .take_outbound()
+            .into_iter()
+            .for_each(|it| first.receive(it));
+        first.poll();
+        assert_eq!(first.missing_peers().mismatched, [NodeId(1)]);
     }
 }

@@ -157,11 +157,19 @@ pub(crate) fn format_significant(value: f64, digits: i32) -> String {
         return format!("{value}").replace("inf", "∞");
     }
     let decimals = usize::try_from(digits - 1 - floor_log10(value.abs())).unwrap_or(0);
-    if decimals > 9 {
-        let exponent = floor_log10(value.abs());
-        let mantissa = format_significant(value / pow10(exponent), digits);
+    let exponent = floor_log10(value.abs());
+    if decimals > 9 && exponent < 0 {
+        let mantissa = format_fixed(
+            value / pow10(exponent),
+            usize::try_from(digits - 1).unwrap_or(0),
+        );
         return format!("{mantissa}·{}", format_power_of_ten(exponent));
     }
+    format_fixed(value, decimals)
+}
+
+/// Formats a value with at most `decimals` decimals.
+fn format_fixed(value: f64, decimals: usize) -> String {
     let mut text = format!("{value:.decimals$}");
     if text.contains('.') {
         text.truncate(text.trim_end_matches('0').trim_end_matches('.').len());
@@ -202,6 +210,15 @@ fn use_minus_sign(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn many_significant_digits_are_supported() {
+        assert_eq!(
+            [12.0, -3.0, 1.0].map(|it| format_significant(it, 15)),
+            ["12", "−3", "1"]
+        );
+        assert_eq!(format_significant(0.25, 15), "2.5·10⁻¹");
+    }
 
     #[test]
     fn axis_labels_share_one_format() {

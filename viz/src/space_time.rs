@@ -38,6 +38,8 @@ pub struct SpaceTimeDiagram<'t> {
     pub trace: &'t Trace,
     /// The events in order.
     pub events: Vec<&'t TraceEvent>,
+    /// The nodes that have a lane even if they take part in none of the events.
+    pub nodes: Vec<NodeId>,
 }
 
 impl SpaceTimeDiagram<'_> {
@@ -147,6 +149,7 @@ impl SpaceTimeDiagram<'_> {
         let participants = events.flat_map(|event| [Some(event.node), event.kind.fields().peer]);
         let nodes: BTreeSet<NodeId> = participants
             .flatten()
+            .chain(self.nodes.iter().copied())
             .filter(|node| *node != NodeId::ALL)
             .collect();
         nodes.into_iter().zip(0..).collect()

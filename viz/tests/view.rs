@@ -103,6 +103,7 @@ fn space_time_diagram_matches_snapshot() {
         title: "all kinds".into(),
         trace: &trace,
         events: trace.events.iter().collect(),
+        nodes: Vec::new(),
     };
     assert!(diagram.png(Theme::Dark, 1).starts_with(b"\x89PNG"));
     let svg = diagram.svg(Theme::Light);

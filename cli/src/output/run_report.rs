@@ -291,9 +291,13 @@ impl RunReport<'_> {
         text.push('\n');
         self.write_faults(text)?;
         let limit = match run.stop_reason {
-            StopReason::Time if scenario.stop.when == scenarios::format::StopWhen::Quiescent => {
+            // A real run can also be stopped by hand before that time.
+            StopReason::Time
+                if scenario.stop.when == scenarios::format::StopWhen::Quiescent
+                    && run.metrics.virtual_time_ns >= scenario.stop.at.as_nanos() =>
+            {
                 Some(format!(
-                    "the system was still active at {} (stop.at); write `stop: (when: Never)` if that is intended",
+                    "the system was still active at {} (stop.at); add `when: Never` to `stop` if that is intended",
                     scenario.stop.at
                 ))
             }

@@ -145,7 +145,8 @@ pub fn run_all(
             Some(profile) => profile.first_run_time,
             None => start_time.elapsed(),
         };
-        let command_line = reproduce_command(planned_run, overrides, &args.runs_dir);
+        let strict = if args.strict { " --strict" } else { "" };
+        let command_line = reproduce_command(planned_run, overrides, &args.runs_dir) + strict;
         let display_name = run_name(scenario, many.is_some() || args.has_more_runs, args);
         let document = json::run_to_json(sources, scenario, &run, &command_line);
         let mut report = run_report::RunReport {

@@ -44,6 +44,10 @@ fn run_with_data_files_can_be_plotted_and_minimized() {
 fn library_run_with_data_files_can_be_plotted() {
     let directory = temp_dir();
     run_successfully(directory.path(), &["run", "recorded-network"]);
+    run_successfully(
+        directory.path(),
+        &["sweep", "graph-file", "--runs-dir", "sweeps"],
+    );
     let plot = ["plot", "latest", "--over-time", "messages", "-o", "p.svg"];
     run_successfully(directory.path(), &plot);
 }

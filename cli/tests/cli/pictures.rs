@@ -482,3 +482,22 @@ fn chart_does_not_overwrite_unrelated_files() {
         .expect("writing the file should succeed");
     expect_usage_error(dir, &["view", "latest", "-o", "a.html"]);
 }
+
+#[test]
+fn runs_that_were_cut_short_are_neither_plotted_nor_fitted() {
+    let directory = temp_dir();
+    let sweep = "sweep eager-messages -s n=4,8,64 --seeds 1 --set stop.events=500 --plot cut.svg";
+    let output = run_in(directory.path(), &sweep.split(' ').collect::<Vec<_>>());
+    assert_eq!(output.status.code(), Some(3), "{output:?}");
+    assert!(to_text(&output.stdout).contains("cut 1 of the runs short"));
+    let chart =
+        fs::read_to_string(directory.path().join("cut.svg")).expect("the chart should be readable");
+    assert!(chart.contains("omitted") && !chart.contains("log n"));
+}
+
+#[test]
+fn a_heat_map_of_integers_is_drawn() {
+    let directory = temp_dir();
+    let sweep = "sweep push -s n=4,8 -s fanout=2,3 -y messages --heat fanout --plot heat.svg";
+    run_successfully(directory.path(), &sweep.split(' ').collect::<Vec<_>>());
+}

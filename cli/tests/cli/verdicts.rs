@@ -107,6 +107,12 @@ fn a_latency_table_may_lack_a_header_or_unused_entries() {
 }
 
 #[test]
+fn a_trigger_needs_an_existing_message_kind() {
+    let command = r#"run eager --set faults=[Crash(node:0,when:AfterRecv("Dta"))]"#;
+    assert_command(&temp_dir(), command, 2, "`Dta` is not a message kind");
+}
+
+#[test]
 fn a_forged_report_is_replaced_by_a_reexecution() {
     let text = assert_command(&copy_inputs(), "explain forged-report.zip", 0, "FAIL");
     assert!(!text.contains("PASS"), "{text}");

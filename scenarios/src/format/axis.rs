@@ -148,6 +148,10 @@ impl AxisParser<'_> {
                 ShallowValue::Number if parse_range(raw.text).is_some() => {
                     self.expand_range(*raw, raw.text, &mut values)?;
                 }
+                ShallowValue::Number if raw.text.contains(':') => {
+                    let label = "for a step, give the first three values: `4,8,12..=40`";
+                    return self.error(*raw, "invalid range", label, None);
+                }
                 ShallowValue::Number => {
                     values.push(Value::Number(self.cx.parse_float(*raw, raw.text)?))
                 }

@@ -10,10 +10,12 @@ use super::faults::{
     DiskAfterCrash, FAULTS, FaultDefinition, FaultInfo, FaultKind, FaultSpec, FaultStart,
 };
 use super::nodes::NodeSet;
+use super::triggers::{TriggerEvent, TriggerSpec};
 use crate::syntax::choices::options;
 use crate::syntax::diagnostic::{Code, Diagnostic};
 use crate::syntax::fields::Fields;
 use crate::syntax::forms::list;
+use crate::syntax::message_text::{join_names, sanitize_input};
 use crate::syntax::resolved::RonValue;
 use sim_core::sim::FaultDuration;
 
@@ -45,7 +47,8 @@ pub(super) fn parse_faults(
     protocol: Option<&dyn ConfiguredProtocol>,
 ) -> Vec<FaultSpec> {
     let marks = protocol.map(|protocol| protocol.marks());
-    let kinds = FAULTS.form_with(|f| parse_fault(f, marks.as_deref()));
+    let messages = protocol.and_then(|protocol| protocol.message_kinds());
+    let kinds = FAULTS.form_with(|f| parse_fault(f, marks.as_deref(), messages.as_deref()));
     let doc = "Faults to inject. Each has the ID `faults[i]`.";
     let mut faults = f.field("faults", list(kinds), doc);
     let texts = f.item_lines("faults");
@@ -111,7 +114,11 @@ fn check_behavior_limits(f: &mut Fields<'_>, faults: &[FaultSpec]) {
     }
 }
 
-fn parse_fault(f: &mut Fields<'_>, marks: Option<&[&'static str]>) -> FaultSpec {
+fn parse_fault(
+    f: &mut Fields<'_>,
+    marks: Option<&[&'static str]>,
+    messages: Option<&[&'static str]>,
+) -> FaultSpec {
     let errors_before = f.cx.diagnostic_count();
     let mut kind = FaultKind::parse(f);
     if !f.is_describing() {
@@ -124,6 +131,19 @@ fn parse_fault(f: &mut Fields<'_>, marks: Option<&[&'static str]>) -> FaultSpec 
         check_mark_exists(f, &mark, marks);
     }
     let trigger = parse_trigger(f, &info, marks);
+    if let Some(TriggerSpec::When(TriggerEvent::AfterRecv { kind, .. })) = &trigger
+        && let Some(messages) = messages
+        && f.cx.diagnostic_count() == errors_before
+        && !messages.contains(&kind.as_str())
+    {
+        let title = format!("`{}` is not a message kind", sanitize_input(kind));
+        let diagnostic = Diagnostic::error(Code::S130, f.span_of("when"), title)
+            .label("this trigger can never fire");
+        f.report(diagnostic.note(format!(
+            "the protocol and its links send: {}",
+            join_names(messages)
+        )));
+    }
     let (end, repeat_until) = parse_end(f, &info, trigger.as_ref());
     let every = parse_repeat_period(f, &info, trigger.as_ref(), end);
     if let FaultKind::Crash { disk, .. } = &mut kind {

@@ -17,12 +17,18 @@ pub(super) fn annotate(scenario: &Scenario, outcome: &SimOutcome, reports: &mut 
         if report.is_vacuous() {
             report.why_never_fired = Some(match count.has_begun {
                 true => why_no_effect(&fault.kind).to_owned(),
+                false if selects_no_node(fault, scenario) => "it selects no node".to_owned(),
                 false => why_not_begun(fault, outcome),
             });
         } else if count.fired > 0 && scenario.expect_violation.is_empty() {
             report.outside_model = why_outside_model(scenario, fault, outcome);
         }
     }
+}
+
+fn selects_no_node(fault: &FaultSpec, scenario: &Scenario) -> bool {
+    let sets = fault.kind.node_sets();
+    fault.kind.target_mark().is_none() && sets.iter().any(|(_, set)| set.size(scenario.nodes) == 0)
 }
 
 fn why_not_begun(fault: &FaultSpec, outcome: &SimOutcome) -> String {

@@ -377,6 +377,8 @@ pub fn fault_names(scenario: &Scenario) -> Vec<String> {
     plan::fault_names(scenario)
 }
 
+pub(crate) use plan::stable_fault_names;
+
 /// Returns the node groups of each network partition in a scenario, ordered by fault number.
 #[must_use]
 pub fn partition_layouts(scenario: &Scenario) -> Vec<PartitionLayout> {

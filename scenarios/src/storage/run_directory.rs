@@ -352,7 +352,7 @@ pub fn read(root: &Path, run: &str, name: &str) -> io::Result<(String, PathBuf)>
     let path = directory.join(name);
     match fs::read_to_string(&path) {
         Ok(text) => Ok((text, path)),
-        Err(error) if error.kind() == io::ErrorKind::NotFound => {
+        Err(error) if error.kind() == io::ErrorKind::NotFound || directory.is_file() => {
             let text = match (directory.is_dir(), run) {
                 (false, "latest") => no_runs_message(root),
                 (false, _) => format!("{run}: no such run directory"),

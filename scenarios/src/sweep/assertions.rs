@@ -65,8 +65,11 @@ pub fn evaluate_assertions(
         .filter(|point| point.variant() == base_variant)
         .collect();
     let mut results = missed_goals(description, &all);
+    let base_rows = base_points.iter().flat_map(|point| &point.rows);
+    let cut_short = base_rows.filter(|row| row.is_cut_short()).count();
     for text in &description.expect {
         results.push(match SweepAssertion::parse(text) {
+            Ok(_) if cut_short > 0 => inconclusive(text, format!("a limit or a panic cut {cut_short} of the runs short, so their metrics are partial")),
             Ok(assertion) => {
                 let mut columns = description.columns.iter();
                 match columns.find(|column| column.holds(assertion.metric())) {

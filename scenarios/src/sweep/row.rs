@@ -320,6 +320,12 @@ impl RunRow {
         self.get("run").unwrap_or_default()
     }
 
+    /// Returns whether the run ended at an event limit, a memory limit or a panic.
+    pub(super) fn is_cut_short(&self) -> bool {
+        self.get(STOP_REASON)
+            .is_some_and(|reason| !matches!(reason.as_str(), "Quiescent" | "Time"))
+    }
+
     /// Projects the row onto `columns`, filling missing columns with null.
     pub(super) fn project(&self, columns: &[&str]) -> RunRow {
         let mut row = RowBuilder::new();

@@ -1,7 +1,7 @@
 //! Structured errors and warnings about a scenario.
 
 pub use super::codes::Code;
-use super::message_text::closest_match;
+use super::message_text::{closest_match, renamed};
 use super::source_span::SourceSpan;
 use std::ops::Range;
 
@@ -88,6 +88,10 @@ impl Diagnostic {
         name: &str,
         names: impl IntoIterator<Item = &'a str>,
     ) -> Diagnostic {
+        let names: Vec<&str> = names.into_iter().collect();
+        if let Some((_, Some(hint))) = renamed(name, &names) {
+            return self.help(hint, Vec::new());
+        }
         match closest_match(name, names) {
             Some(suggestion) => {
                 let edits = vec![(self.span.range(), suggestion.to_owned())];

@@ -2,8 +2,21 @@
 
 pub(crate) use sim_core::kernel::text::is_printable;
 
-/// Former scenario keywords and common synonyms, with one `old new` pair per line.
+/// Former scenario keywords and common synonyms, with one `old new` pair per line. If replacing the word is not
+/// enough, the rest of the line is a hint.
 const RENAMED: &str = include_str!("renamed.txt");
+
+/// Returns the candidate that replaces the former keyword or synonym `name`, and a hint if there is one.
+pub(crate) fn renamed(
+    name: &str,
+    candidates: &[&str],
+) -> Option<(&'static str, Option<&'static str>)> {
+    RENAMED.lines().find_map(|line| {
+        let mut parts = line.splitn(3, ' ');
+        let (old, new) = (parts.next()?, parts.next()?);
+        (old == name && candidates.contains(&new)).then(|| (new, parts.next()))
+    })
+}
 
 /// Returns the candidate to suggest for the unknown `name`. If `name` is a renamed keyword and its new name is a
 /// candidate, returns the new name. In all other cases, returns the most similar candidate, or `None` if none is close
@@ -18,14 +31,10 @@ pub fn closest_match<'a>(
         return None;
     }
     let candidates: Vec<&str> = candidates.into_iter().collect();
-    let replacement = RENAMED
-        .lines()
-        .filter_map(|line| line.split_once(' '))
-        .find(|(old, new)| *old == name && candidates.contains(new));
-    if let Some((_, new)) = replacement {
+    if let Some((new, _)) = renamed(name, &candidates) {
         return Some(new);
     }
-    let lower = name.to_lowercase();
+    let lower = name.to_lowercase().replace("broadcast", "multicast");
     let mut best: Option<(usize, &str)> = None;
     // Skip very long candidates. They cannot be similar to `name`, and the edit distance needs memory proportional to
     // the product of the two lengths.

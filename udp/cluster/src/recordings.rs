@@ -13,10 +13,13 @@ use scenarios::run::{
 use scenarios::storage::run_directory;
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::property::Moment;
+use sim_core::kernel::protocol_spec::FaultModel;
 use sim_core::kernel::time::SimTime;
 use sim_core::sim::{Output, StopReason};
 use sim_core::trace::MODEL_VERSION;
 use udp::recording::{self, Entry, ParsedRecording, ReplayResult};
+
+use crate::timeline::end_of;
 
 /// File extension of recordings.
 const EXTENSION: &str = "recording";
@@ -143,6 +146,40 @@ impl RecordingFile {
         recording::replay(&self.contents, engine.as_mut())
     }
 
+    /// Returns a sentence for each restart, crash and interruption of the process.
+    #[must_use]
+    pub fn lifecycle(&self, scenario: &Scenario) -> Vec<String> {
+        let (instance, entries) = (&self.contents.header.instance, &self.contents.entries);
+        let nodes: Vec<String> = instance.local_nodes.iter().map(NodeId::to_string).collect();
+        let (nodes, time) = (nodes.join(", "), |at: SimTime| {
+            at.since(SimTime::ZERO).rounded()
+        });
+        let mut events = Vec::new();
+        for entry in entries {
+            match entry {
+                Entry::Started(states) if states.iter().any(|it| it.incarnation > 0) => {
+                    let model = match scenario.protocol.fault_model() {
+                        FaultModel::CrashRecovery => "",
+                        _ => "; a restart is outside the protocol's fault model",
+                    };
+                    let at = time(instance.start_time);
+                    events.push(format!("{nodes} restarted at {at}, and skipped the requests that were due while it was down{model}"));
+                }
+                Entry::Interrupted(at) => {
+                    events.push(format!("{nodes} was stopped at {}", time(*at)))
+                }
+                _ => (),
+            }
+        }
+        if self.end().is_none() {
+            let at = time(end_of(&self.contents).max(instance.start_time));
+            events.push(format!(
+                "{nodes} crashed or was killed after its last event at {at}"
+            ));
+        }
+        events
+    }
+
     /// Returns the recorded end of the run, if any.
     fn end(&self) -> Option<RecordedEnd> {
         match self.contents.entries.last() {
@@ -195,7 +232,7 @@ pub fn consistency_error(scenario: &Scenario, recordings: &[RecordingFile]) -> O
         && let Some((_, other)) = runs.find(|(other, _)| *other != run)
     {
         return Some(format!(
-            "{path} and {other} belong to different runs: only one run can be checked at a time"
+            "{path} and {other} belong to different runs; instead of the directory, pass the recordings of one run"
         ));
     }
     let mut incarnations: BTreeMap<(&BTreeSet<NodeId>, u64), &Path> = BTreeMap::new();

@@ -78,7 +78,7 @@ pub fn first_interruption(recordings: &[&ParsedRecording]) -> Option<SimTime> {
 }
 
 /// Returns the time of the last activity in a recording.
-fn end_of(recording: &ParsedRecording) -> SimTime {
+pub(crate) fn end_of(recording: &ParsedRecording) -> SimTime {
     // A process that ends idle skips ahead to the time limit.
     if let Some(Entry::Ended(_, Some(idle_since))) = recording.entries.last() {
         return *idle_since;

@@ -5,13 +5,13 @@ use std::io;
 use std::net::SocketAddr;
 
 use sim_core::kernel::id::NodeId;
-use sim_core::kernel::time::SimTime;
+use sim_core::kernel::time::{SimDuration, SimTime};
 use sim_core::sim::AnyEngine;
 
 use super::EventLoop;
 use super::transport::Transport;
 use crate::clock::Clock;
-use crate::clock_sync::{Alignment, PROBE_INTERVAL};
+use crate::clock_sync::{Alignment, MissingPeers, PROBE_INTERVAL};
 use crate::keys::StaticKeys;
 use crate::sockets::{Sockets, Waker};
 use crate::wire::WireLimits;
@@ -77,18 +77,20 @@ impl BoundSockets {
     }
 
     /// Waits until the only local node has [learned the time of the run](crate::clock_sync) from its peers, and returns
-    /// its clock. Calls `on_wait` repeatedly with the peers that have not been reached.
+    /// its clock. Calls `on_wait` repeatedly with the peers that have not been reached. Only peers with the same
+    /// `scenario` hash count.
     ///
     /// # Errors
     /// Returns socket errors and the first error of `on_wait`.
     pub fn synchronize_clock(
         &mut self,
-        mut on_wait: impl FnMut(&[NodeId]) -> io::Result<()>,
+        scenario: u64,
+        mut on_wait: impl FnMut(&MissingPeers) -> io::Result<()>,
     ) -> io::Result<(Clock, Alignment)> {
         let transport = &mut self.transport;
         loop {
             transport.read_datagrams(SimTime::ZERO)?;
-            let sync = transport.clock_sync()?;
+            let sync = transport.clock_sync(scenario)?;
             if let Some(result) = sync.poll() {
                 return Ok(result);
             }
@@ -96,6 +98,14 @@ impl BoundSockets {
             transport.send()?;
             transport.wait(PROBE_INTERVAL)?;
         }
+    }
+
+    /// Returns the clock of a run that began `elapsed` ago, and offers its time to the peers that wait for it.
+    ///
+    /// # Errors
+    /// Fails if the operating system provides no entropy.
+    pub fn assume_time(&mut self, scenario: u64, elapsed: SimDuration) -> io::Result<Clock> {
+        Ok(self.transport.clock_sync(scenario)?.assume(elapsed))
     }
 
     /// Creates an event loop that runs `engine` on these sockets with `clock`.

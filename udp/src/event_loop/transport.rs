@@ -79,12 +79,12 @@ impl Transport {
     }
 
     /// Returns the clock synchronization of the first local node, and starts it if necessary.
-    pub(super) fn clock_sync(&mut self) -> io::Result<&mut ClockSync> {
+    pub(super) fn clock_sync(&mut self, scenario: u64) -> io::Result<&mut ClockSync> {
         let sync = match self.clock_sync.take() {
             Some(sync) => sync,
             None => {
                 let me = *self.local_nodes.first().expect("a node should be local");
-                ClockSync::new(me, self.nodes, crate::entropy()?)
+                ClockSync::new(me, self.nodes, scenario, crate::entropy()?)
             }
         };
         Ok(self.clock_sync.insert(sync))

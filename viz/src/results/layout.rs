@@ -34,14 +34,21 @@ impl<'a> Case<'a> {
         self.cells(column).next().unwrap_or_default()
     }
 
-    /// Returns the numbers in a column, skipping the runs that have none.
-    pub(super) fn numbers(self, column: &str) -> Vec<f64> {
-        self.cells(column).filter_map(number).collect()
+    /// Returns the cells of the runs that were not cut short. The metrics of the other runs are only partial.
+    fn complete_cells(self, column: &str) -> impl Iterator<Item = &'a str> + use<'a> {
+        let mut reasons = self.cells("stop_reason");
+        self.cells(column)
+            .filter(move |_| !reasons.next().is_some_and(is_cut_short))
     }
 
-    /// Returns the number of each run that has one, by seed.
+    /// Returns the numbers in a column, skipping the runs that have none or were cut short.
+    pub(super) fn numbers(self, column: &str) -> Vec<f64> {
+        self.complete_cells(column).filter_map(number).collect()
+    }
+
+    /// Returns the same numbers as [`Case::numbers`], by seed.
     pub(super) fn numbers_by_seed(self, column: &str) -> Vec<(String, f64)> {
-        let cells = self.cells("seed").zip(self.cells(column));
+        let cells = self.complete_cells("seed").zip(self.complete_cells(column));
         cells
             .filter_map(|(seed, cell)| Some((seed.to_owned(), number(cell)?)))
             .collect()
@@ -65,6 +72,11 @@ impl<'a> Case<'a> {
                 value: text.to_owned(),
             })
     }
+}
+
+/// Returns whether a run with this stop reason ended at an event limit, a memory limit or a panic.
+pub(super) fn is_cut_short(stop_reason: &str) -> bool {
+    !matches!(stop_reason, "Quiescent" | "Time")
 }
 
 fn number(cell: &str) -> Option<f64> {
@@ -158,7 +170,22 @@ pub(super) fn layout<'a>(
             return Err(ResultsError::TooManyPanels(of_panels.join(", ")));
         }
     }
+    let panels = panels.into_iter().flat_map(split_panel).collect();
     Ok(Layout { panels, dependent })
+}
+
+/// Splits a panel that has more series than there are colors.
+fn split_panel<T: Clone>((name, series): (String, Vec<T>)) -> Named<Vec<T>> {
+    let count = series.len().div_ceil(SERIES_COLORS);
+    if count <= 1 {
+        return vec![(name, series)];
+    }
+    let parts = series.chunks(series.len().div_ceil(count)).zip(1..);
+    let prefix = if name.is_empty() { name } else { name + ", " };
+    let name_of = |part: usize| format!("{prefix}part {part} of {count}");
+    parts
+        .map(|(series, part)| (name_of(part), series.to_vec()))
+        .collect()
 }
 
 /// Returns the value with this name, appending it if it is missing.

@@ -1,6 +1,6 @@
 //! The notes below a chart, which state the conditions of each series.
 
-use super::layout::{Case, Named, entry};
+use super::layout::{Case, Named, entry, is_cut_short};
 use crate::number::format_significant;
 
 /// Describes the workload, the link overhead and the incomplete runs of a panel. `metric` is the plotted column.
@@ -30,13 +30,13 @@ pub(super) fn conditions(series: &Named<Vec<Case<'_>>>, metric: &str) -> Vec<Str
     };
     note_runs("that did not pass", "verdict", &|cell| cell != "pass");
     note_runs(
-        "that an event limit, a memory limit or a panic cut short",
+        "omitted because an event limit, a memory limit or a panic cut them short",
         "stop_reason",
-        &|cell| !matches!(cell, "Quiescent" | "Time"),
+        &is_cut_short,
     );
     if !inclusion.is_empty() {
         note_runs(
-            "whose count covers all traffic until the time limit",
+            "that lasted until the time limit, whose count includes any heartbeats until then",
             "stop_reason",
             &|cell| cell == "Time",
         );

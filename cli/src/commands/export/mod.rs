@@ -12,6 +12,7 @@ use scenarios::storage::bundle::is_bundle;
 use scenarios::storage::run_directory::{self, open_trace};
 use scenarios::storage::trace::TraceHeader;
 use sim_core::kernel::canonical::StableHasher;
+use sim_core::kernel::id::NodeId;
 use sim_core::trace::{Trace, TraceEvent, causes};
 use viz::export::{csv, dot, jsonl, mermaid, otlp, pcapng, perfetto, shiviz};
 use viz::space_time::{self, SpaceTimeDiagram};
@@ -87,6 +88,9 @@ fn export_streaming(out: Console, args: &ExportArgs) -> Result<(), Error> {
     target.finish()
 }
 
+/// Size of the largest cluster whose diagram has lanes for nodes without events.
+const IDLE_LANES_MAX: u32 = 16;
+
 fn export_loaded(out: Console, registry: &Registry, args: &ExportArgs) -> Result<(), Error> {
     let (header, mut trace, path) = load_trace(out, &args.runs, &args.run)?;
     let scenario = load_resolved_scenario(
@@ -99,7 +103,19 @@ fn export_loaded(out: Console, registry: &Registry, args: &ExportArgs) -> Result
         .into_iter()
         .filter(|trace_event| args.filter.matches(&trace, trace_event))
         .collect();
-    let bytes = render(out, args, &header, &trace, &selected, title)?;
+    // A node without any event can be the point of a diagram, for example if it never receives a message.
+    let is_whole_run = selected.len() == trace.events.len();
+    let nodes = scenario
+        .map(|it| it.nodes)
+        .filter(|nodes| is_whole_run && *nodes <= IDLE_LANES_MAX);
+    let bytes = render(
+        out,
+        args,
+        &header,
+        &trace,
+        &selected,
+        (title, nodes.unwrap_or(0)),
+    )?;
     let mut target = Target::open(out, args, &path)?;
     target.write(&bytes)?;
     note_omissions(out, !selected.is_empty(), trace.unrecorded_events);
@@ -151,7 +167,7 @@ fn render(
     header: &TraceHeader,
     trace: &Trace,
     selected: &[&TraceEvent],
-    title: String,
+    (title, lanes): (String, u32),
 ) -> Result<Vec<u8>, Error> {
     let count = selected.len();
     let hint = "filter them with --causes-of, --nodes, --kinds, --from and --until, or use `stormglass view`";
@@ -172,6 +188,7 @@ fn render(
                 title,
                 trace,
                 events,
+                nodes: (0..lanes).map(NodeId).collect(),
             };
             if args.to == ExportFormat::Png {
                 return Ok(diagram.png(theme(args.dark), PNG_SCALE));

@@ -194,7 +194,12 @@ impl<'a> Sweep<'a> {
         let text = files::read_scenario(registry, path)?;
         let mut sources = files::library_sources(registry);
         let mut overrides = plan::register_overrides(&mut sources, &args.overrides);
-        let file = sources.add(path.display().to_string(), text);
+        // The data files of a built-in scenario are relative to its path in the library.
+        let location = files::find_scenario_files(registry, &[path.to_owned()])?.pop();
+        let file = sources.add(
+            location.as_deref().unwrap_or(path).display().to_string(),
+            text,
+        );
         let axes = args
             .sweep
             .iter()

@@ -85,6 +85,17 @@ pub fn collect(out: Console, registry: &Registry, args: &CollectArgs) -> Result<
         Some(it) => format!("their clocks agree within {}", it.rounded()),
         None => "their clocks are not synchronized".to_owned(),
     };
+    let mut notes: Vec<String> = recordings
+        .iter()
+        .flat_map(|it| it.lifecycle(&scenario))
+        .collect();
+    let [issued, planned] = [&run, &simulated].map(|it| it.metrics.counters.requests);
+    if issued < planned {
+        notes.push(format!(
+            "only {issued} of the {planned} requests in the simulation were issued"
+        ));
+    }
+    let summary = format!("{} recordings merged; {clocks}", recordings.len());
     let path = |path: &PathBuf| shell_quote(&path.to_string_lossy());
     let arguments: Vec<String> = args.recordings.iter().map(path).collect();
     let (id, dir) = create_run_directory(&args.runs_dir, &scenario.name).map_err(Error::io)?;
@@ -94,13 +105,14 @@ pub fn collect(out: Console, registry: &Registry, args: &CollectArgs) -> Result<
         run: &run,
         simulated: &simulated,
         loop_stats: &[],
-        deployment: &format!("{} recordings merged; {clocks}", recordings.len()),
+        deployment: &[&[summary][..], &notes].concat().join("\n  "),
         separate_processes: true,
         reproduce_command: &format!("{} udp collect {}", program_name(), arguments.join(" ")),
         id: &id,
         runs_dir: &args.runs_dir,
     };
     let mut document = finished_run.to_json();
+    document["notes"] = notes.into();
     document["clock_uncertainty_ns"] = uncertainty.map(SimDuration::as_nanos).into();
     finished_run.save(out, &document, 0).map_err(Error::io)?;
     if args.json {

@@ -13,6 +13,7 @@ use scenarios::registry::Registry;
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::time::{SimDuration, SimTime};
 use sim_core::sim::{Counters, StopReason};
+use udp::clock_sync::MissingPeers;
 use udp::event_loop::{BoundSockets, Listener, LoopCommand, LoopError, LoopStatus};
 use udp::peers::Peers;
 use udp::stats::LoopStats;
@@ -105,6 +106,13 @@ pub fn node(out: Console, registry: &Registry, args: &NodeArgs) -> Result<Exit, 
         out.note(
             "note: authenticated datagrams have one receiver, so the multicast address is not used",
         );
+    }
+    if args.fresh && args.output_dir.join(format!("{id}-0.recording")).exists() {
+        return Err(Error::usage(format!(
+            "{} holds an earlier run of {id}. To start a new run, remove that directory or pass another one with `-o DIR`. \
+                To restart the node within that run, omit --fresh.",
+            args.output_dir.display()
+        )));
     }
     fs::create_dir_all(&args.output_dir).map_err(|error| Error::file(&args.output_dir, error))?;
     let state = args.state.clone();
@@ -202,14 +210,24 @@ fn start(
         },
         false => StartConditions::restart(scenario, start_time),
     };
+    let hash = crc32fast::hash(scenario.identity().as_bytes()).into();
     if let Some(elapsed) = args.start_time {
-        return Ok(conditions(SimTime::ZERO.after(elapsed)));
+        return Ok(StartConditions {
+            clock: Some(sockets.assume_time(hash, elapsed)?),
+            ..conditions(SimTime::ZERO.after(elapsed))
+        });
     }
-    let mut reported = Vec::new();
-    let (clock, alignment) = sockets.synchronize_clock(|missing| {
-        if !missing.is_empty() && missing != reported {
-            reported = missing.to_vec();
-            let names: Vec<String> = missing.iter().map(ToString::to_string).collect();
+    let mut reported = MissingPeers::default();
+    let (clock, alignment) = sockets.synchronize_clock(hash, |missing| {
+        if !missing.all.is_empty() && *missing != reported {
+            reported = missing.clone();
+            let name = |peer: &NodeId| match missing.mismatched.contains(peer) {
+                true => {
+                    format!("{peer} (it runs a different scenario; use the same file and options)")
+                }
+                false => peer.to_string(),
+            };
+            let names: Vec<String> = missing.all.iter().map(name).collect();
             out.note(format_args!(
                 "waiting for {}; to start without waiting, pass --start-time",
                 names.join(", ")
@@ -230,7 +248,7 @@ fn start(
     });
     Ok(StartConditions {
         clock: Some(clock),
-        alignment: Some(alignment),
+        alignment: Some(alignment).filter(|it| !it.is_manual()),
         // A new node that starts late must not skip its part of the workload.
         ..conditions(if args.fresh { SimTime::ZERO } else { now })
     })

@@ -176,6 +176,10 @@ impl FinishedRun<'_> {
             row(name, real.to_string(), simulated_value.to_string());
         }
         let (real, simulated) = (self.latencies(), latencies(self.simulated.trace.as_ref()));
+        // Collected runs have no message latencies, because their clocks are less precise than a typical latency.
+        if self.loop_stats.is_empty() {
+            return text;
+        }
         for (name, thousandths) in PERCENTILES {
             let formatted = |histogram: &Histogram| match histogram.percentile(thousandths) {
                 Some(duration) => duration.rounded().to_string(),
@@ -184,16 +188,20 @@ impl FinishedRun<'_> {
             let name = format!("message latency {name}");
             row(&name, formatted(&real), formatted(&simulated));
         }
-        if self.loop_stats.is_empty() {
-            return text;
-        }
+        let has_killed_process =
+            self.separate_processes && self.run.faults.iter().any(|it| it.fired > 0);
+        let scope = if has_killed_process {
+            " (not counting killed processes)"
+        } else {
+            ""
+        };
         let sum = |counter: fn(&LoopStats) -> u64| self.loop_stats.iter().map(counter).sum::<u64>();
         let rejected = sum(|counts| counts.datagrams.datagrams - counts.datagrams.accepted)
             + sum(|counts| counts.encryption.rejected());
         let lost = sum(|counts| counts.kernel_drops + counts.sockets.send_losses.total());
         let _ = writeln!(
             text,
-            "datagrams  {} sent, {} received, {lost} lost by this host, {rejected} refused",
+            "datagrams  {} sent, {} received, {lost} lost by this host, {rejected} refused{scope}",
             sum(|counts| counts.sockets.sent),
             sum(|counts| counts.sockets.received),
         );

@@ -227,3 +227,31 @@ fn datagrams_of_an_earlier_run_are_rejected() {
         earlier = captured;
     }
 }
+
+#[test]
+fn a_waiting_node_adopts_a_manual_time_and_the_report_lists_a_kill() {
+    let workspace = workspace("x", r#"expect: ["always no_creation"]"#);
+    let first = start(&workspace, 0, "--peers peers.ron -o out --start-time 0s");
+    let second = start(&workspace, 1, "--peers peers.ron -o out");
+    assert!(wait_until(COMMAND_TIMEOUT, || metrics(
+        &workspace, "out", 1
+    )["indications"]
+        == 1));
+    first.signal(Signal::KILL);
+    first.wait(COMMAND_TIMEOUT);
+    stop(second);
+    let run = workspace
+        .run(&["udp", "collect", "out", "--json"])
+        .first_run();
+    let notes = run["notes"].to_string();
+    assert!(
+        notes.contains("n0 crashed or was killed") && notes.contains("n1 was stopped"),
+        "{run}"
+    );
+    let again = start(&workspace, 0, "--peers peers.ron -o out").wait(COMMAND_TIMEOUT);
+    assert!(
+        again.stderr.contains("holds an earlier run"),
+        "{}",
+        again.stderr
+    );
+}

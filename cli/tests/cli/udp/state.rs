@@ -91,7 +91,8 @@ fn missing_or_existing_state_is_reported() {
     let output = node.run(&["--fresh"]);
     assert_eq!(output.code, Some(0), "{output:?}");
     let before = fs::read(node.state_path()).expect("the file should be readable");
-    node.assert_fails(&["--fresh"], 74, &["state.redb", "already", "rm "]);
+    node.assert_fails(&["--fresh"], 2, &["earlier run", "-o DIR"]);
+    node.assert_fails(&["--state-lost"], 74, &["state.redb", "already", "rm "]);
     assert_eq!(
         fs::read(node.state_path()).expect("the file should be readable"),
         before

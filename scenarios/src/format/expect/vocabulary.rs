@@ -86,10 +86,13 @@ impl<'p> AssertionVocabulary<'p> {
         if let Some(Err(error)) = metrics::labeled_metric(self.configured, name) {
             return error.to_diagnostic(span);
         }
+        // The list may be truncated, so it starts with the names that contain the unknown one.
+        let mut listed = candidates.to_vec();
+        listed.sort_by_key(|candidate| !candidate.contains(name));
         let available = format!(
-            "available for {}: {}",
+            "available for {0}: {1}   (`stormglass explain {0}`)",
             self.protocol,
-            join_names(candidates)
+            join_names(listed)
         );
         let diagnostic = Self::unknown_name_error_without_note(span, name, description, candidates)
             .note(available);

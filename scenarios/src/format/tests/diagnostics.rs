@@ -105,6 +105,11 @@ fn suggests_fixes_for_old_spellings_and_percentages() {
             "faults: [Isolate(node: 0, at: \"1ms\", heal: \"1s\")],",
             "`Isolate` has no field `heal` (did you mean `until`?)",
         ),
+        (
+            r#"faults: [Crash(node: 0, when: After("1ms"))],"#,
+            "replace `when` with `at",
+        ),
+        (r#"duration: "5s","#, "write `stop: (at"),
         ("links: Perfect,", "(did you mean `Reliable`?)"),
         (
             r#"network: (latency: Uniform("1ms", "5ms")),"#,

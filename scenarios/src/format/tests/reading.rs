@@ -212,7 +212,7 @@ fn minimal_scenario_uses_defaults() {
     topology: Complete,
     routing: Direct,
     network: (
-        latency: Fixed("1ms"),
+        latency: Fixed(delay: "1ms"),
         loss: 0,
         duplicate: 0,
         corrupt: 0,

@@ -179,6 +179,18 @@ pub(super) fn fault_names(scenario: &Scenario) -> Vec<String> {
     all_faults(scenario).into_iter().map(name_of).collect()
 }
 
+/// Returns the names of [`fault_names`] with each fault's kind in place of its index, which other faults can change.
+pub(crate) fn stable_fault_names(scenario: &Scenario) -> Vec<String> {
+    let mut names = fault_names(scenario);
+    let reports = all_faults(scenario).into_iter().zip(&scenario.faults);
+    for (name, (report, fault)) in names.iter_mut().zip(reports) {
+        if let Some(report) = report {
+            *name = format!("{}: {}", fault.kind.name(), report.description);
+        }
+    }
+    names
+}
+
 /// Returns the source location of each fault, indexed by fault number.
 pub(super) fn fault_spans(scenario: &Scenario) -> Vec<Option<SourceSpan>> {
     let span_of = |fault: Option<FaultReport>| fault.and_then(|fault| fault.span);

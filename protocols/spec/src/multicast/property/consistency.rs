@@ -98,17 +98,21 @@ impl<P: Payload> OriginRecord<P> {
             .iter()
             .find_map(|(other, counts)| Some((other, counts.first()?)));
         if let Some((other, other_node)) = other {
-            description.push_str(&format!(", node {} {}", other_node.0, summary(other)));
+            description.push_str(&format!(
+                " and node {} delivered {}",
+                other_node.0,
+                summary(other)
+            ));
             if other_node != node {
                 nodes.push(other_node);
             }
         }
         let suffix = match self.multicast_count {
-            0 => ", which multicast nothing",
-            1 => ", which multicast once",
-            _ => ", which multicast fewer messages than that",
+            0 => "nothing",
+            1 => "only once",
+            _ => "fewer messages than that",
         };
-        description.push_str(suffix);
+        description.push_str(&format!(", but node {} multicast {suffix}", origin.0));
         Violation::new(moment, &nodes, description)
     }
 }
