@@ -10,6 +10,10 @@ use super::console::{ColorChoice, Console};
 /// Interval between progress lines when standard error is not a terminal.
 const LINE_INTERVAL: Duration = Duration::from_secs(10);
 
+/// An environment variable that suppresses those lines. Tests that compare output set it, because the number of lines
+/// depends on the speed of the host.
+const NO_LINES: &str = "STORMGLASS_TEST_NO_PROGRESS";
+
 /// Interval between updates of a status on a terminal.
 const STATUS_INTERVAL: Duration = Duration::from_millis(100);
 
@@ -80,7 +84,7 @@ impl Progress {
         }
         Progress {
             bar,
-            prints_lines: !quiet && !is_terminal,
+            prints_lines: !quiet && !is_terminal && std::env::var_os(NO_LINES).is_none(),
             total,
             message: String::new(),
             last_printed: Instant::now(),

@@ -54,6 +54,7 @@ fn run_cases(pages: &[PathBuf], extra_cases: &[&str]) {
     let cases = TestCases::new();
     // Help text wraps at the terminal width.
     cases.env("COLUMNS", "100");
+    cases.env("STORMGLASS_TEST_NO_PROGRESS", "1");
     cases.env(BUILD_ID.0, BUILD_ID.1);
     for page in pages {
         cases.case(page);

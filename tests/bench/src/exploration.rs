@@ -16,7 +16,16 @@ use stateright::{Checker, Expectation, Model as _};
 use crate::measure::{RunStats, Sample, measure};
 
 /// The models, each with the number of nodes and the number of nodes that propose a value.
-const MODELS: [Model; 2] = [Model { nodes: 4, proposers: 3 }, Model { nodes: 5, proposers: 2 }];
+const MODELS: [Model; 2] = [
+    Model {
+        nodes: 4,
+        proposers: 3,
+    },
+    Model {
+        nodes: 5,
+        proposers: 2,
+    },
+];
 
 /// A model checker.
 #[derive(Clone, Copy, Debug, ValueEnum)]

@@ -3,11 +3,11 @@
 
 use std::fmt;
 
-use protocols::multicast::property::{Guarantees, checker};
-use protocols::multicast::{Basic, Multicast, Eager, MulticastPort, Originator};
 use protocols::consensus::raft::{Raft, ReadMode, Settings};
 use protocols::gossip::{Fanout, Push};
 use protocols::link::AssumedLink;
+use protocols::multicast::property::{Guarantees, checker};
+use protocols::multicast::{Basic, Eager, Multicast, MulticastPort, Originator};
 use protocols::replicated_log::LogRequest;
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::prelude::*;

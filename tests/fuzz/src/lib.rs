@@ -1,11 +1,5 @@
 //! Helpers for the fuzz targets that read scenarios.
 
-use spec::consensus::{Consensus, Uniform};
-use spec::messaging::{self, Messaging};
-use spec::multicast::{MulticastPort, Reliable};
-use spec::publish_subscribe;
-use spec::replicated_log::ReplicatedLog;
-use spec::rpc::Rpc;
 use scenarios::Services;
 use scenarios::engine_builder::{Experiment, MonitorConfig, RecordedObservation};
 use scenarios::format::{
@@ -17,6 +11,12 @@ use scenarios::port_spec::PortSpec;
 use sim_core::kernel::property::{self, Metric, RunEnd};
 use sim_core::kernel::text::Text;
 use sim_core::sim::{AnyEngine, PropertyVerdict};
+use spec::consensus::{Consensus, Uniform};
+use spec::messaging::{self, Messaging};
+use spec::multicast::{MulticastPort, Reliable};
+use spec::publish_subscribe;
+use spec::replicated_log::ReplicatedLog;
+use spec::rpc::Rpc;
 
 /// Stubs for the protocols that the scenario library uses most. The stubs parse the same operations, properties and
 /// metrics as the real protocols, which would be slow to compile with fuzzing instrumentation.
