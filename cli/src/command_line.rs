@@ -280,7 +280,7 @@ fn exit_with_error(mut error: clap::Error, registry: &Registry) -> ! {
                 "unknown option `{flag}`: `--set {path}=VALUE` sets that field of the scenario, and `-p NAME=VALUE` sets a parameter"
             ));
         }
-        // Clap's tip is to pass the unknown option as a value, which is almost never what the user meant.
+        // Clap suggests passing the unknown option as a value, which is rarely the intended fix.
         error.remove(ContextKind::Suggested);
     }
     error.exit()

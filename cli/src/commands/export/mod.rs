@@ -114,7 +114,8 @@ fn export_loaded(out: Console, registry: &Registry, args: &ExportArgs) -> Result
         &header,
         &trace,
         &selected,
-        (title, nodes.unwrap_or(0)),
+        title,
+        nodes.unwrap_or(0),
     )?;
     let mut target = Target::open(out, args, &path)?;
     target.write(&bytes)?;
@@ -167,7 +168,8 @@ fn render(
     header: &TraceHeader,
     trace: &Trace,
     selected: &[&TraceEvent],
-    (title, lanes): (String, u32),
+    title: String,
+    min_lanes: u32,
 ) -> Result<Vec<u8>, Error> {
     let count = selected.len();
     let hint = "filter them with --causes-of, --nodes, --kinds, --from and --until, or use `stormglass view`";
@@ -188,7 +190,7 @@ fn render(
                 title,
                 trace,
                 events,
-                nodes: (0..lanes).map(NodeId).collect(),
+                nodes: (0..min_lanes).map(NodeId).collect(),
             };
             if args.to == ExportFormat::Png {
                 return Ok(diagram.png(theme(args.dark), PNG_SCALE));

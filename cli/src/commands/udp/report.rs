@@ -188,10 +188,8 @@ impl FinishedRun<'_> {
             let name = format!("message latency {name}");
             row(&name, formatted(&real), formatted(&simulated));
         }
-        let has_killed_process =
-            self.separate_processes && self.run.faults.iter().any(|it| it.fired > 0);
-        let scope = if has_killed_process {
-            " (not counting killed processes)"
+        let scope = if self.separate_processes {
+            " (not counting any killed process)"
         } else {
             ""
         };
