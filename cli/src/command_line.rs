@@ -153,6 +153,10 @@ const COMMAND_HINTS: &[(&str, &str)] = &[
         "`stormglass run FILE --snapshot`, or `--update-snapshots`",
     ),
     ("bench", "`stormglass sweep FILE -s n=4,8,16`"),
+    (
+        "visualize",
+        "`stormglass view` shows a run, and `stormglass plot` plots a sweep",
+    ),
     ("judge", "use `stormglass check-history FILE`"),
     (
         "test",
@@ -187,6 +191,11 @@ const COMMAND_HINTS: &[(&str, &str)] = &[
 
 /// Flags that users may try by mistake, each with a hint about the correct usage.
 const FLAG_HINTS: &[(&str, &str, &str)] = &[
+    (
+        "sweep",
+        "--output",
+        "`--plot FILE` saves a chart, and `--runs-dir DIR` sets the directory of the results",
+    ),
     (
         "run",
         "--udp",
