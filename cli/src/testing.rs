@@ -21,7 +21,7 @@ use crate::output::console::Console;
 
 /// A search for failures, like `stormglass check --chaos --fail-fast`, that runs inside a test.
 ///
-/// The first failure is minimized for at most 30 seconds and saved in the directory `NAME.failures` next to the
+/// The first failure is minimized and saved in the directory `NAME.failures` next to the
 /// scenario. Later searches start by running the saved failures, which makes them regression tests.
 ///
 /// # Examples
@@ -77,7 +77,7 @@ impl Check {
         }
     }
 
-    /// Limits the whole search by wall-clock time instead of by the number of runs.
+    /// Limits the whole search, including minimization, by wall-clock time instead of by the number of runs.
     pub fn budget(mut self, time: Duration) -> Check {
         self.budget = Some(time);
         self

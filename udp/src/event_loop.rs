@@ -61,6 +61,8 @@ pub struct EventLoop<'a> {
     last_activity: SimTime,
     /// Time of the last metrics report.
     last_report: SimTime,
+    /// Whether the local nodes were quiescent, with all their messages sent, before the time limit.
+    was_quiescent: bool,
 }
 
 impl<'a> EventLoop<'a> {
@@ -78,6 +80,7 @@ impl<'a> EventLoop<'a> {
             journal: Journal::default(),
             last_activity: SimTime::ZERO,
             last_report: SimTime::ZERO,
+            was_quiescent: false,
         }
     }
 
@@ -194,6 +197,10 @@ impl<'a> EventLoop<'a> {
 
     /// Executes all events that are due.
     fn advance(&mut self, now: SimTime) -> io::Result<()> {
+        // A part of a cluster waits until the time limit, because its peers may still send. That wait is not activity.
+        if now >= self.termination.deadline() && self.was_quiescent && self.last_activity < now {
+            self.termination.stop_quiescent(Some(self.last_activity));
+        }
         let next = self.engine.next_at();
         let is_due = now >= self.termination.deadline() || next.is_some_and(|time| time <= now);
         if !is_due || self.termination.is_reached() {
@@ -282,6 +289,10 @@ impl<'a> EventLoop<'a> {
             sent,
             received,
         };
+        if self.last_activity == now || !self.was_quiescent {
+            self.was_quiescent =
+                status.is_quiescent && self.pacer.now() < self.termination.deadline();
+        }
         let command = listener.command(&status);
         if matches!(command, LoopCommand::Drain(_)) && !self.termination.is_draining() {
             self.journal.record(|| Entry::Interrupted(now))?;

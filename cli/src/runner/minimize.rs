@@ -24,9 +24,6 @@ use crate::shell::{program_name, shell_quote};
 /// Maximum number of runs per minimization.
 const MAX_SHRINK_RUNS: u64 = 10_000;
 
-/// Maximum duration of a minimization in a test, which is usually an unoptimized build.
-const TEST_SHRINK_TIME: Duration = Duration::from_secs(30);
-
 /// Maximum duration of a minimization with external programs, whose runs are thousands of times slower.
 const PROGRAM_SHRINK_TIME: Duration = Duration::from_secs(120);
 
@@ -46,12 +43,11 @@ pub fn minimize(
         }
     };
     with_progress(&|progress| progress.set_message(message));
-    let test_deadline = out.is_captured().then(|| Instant::now() + TEST_SHRINK_TIME);
     let has_program = scenarios
         .iter()
         .any(|(it, _)| it.protocol.external_program().is_some());
     let program_deadline = has_program.then(|| Instant::now() + PROGRAM_SHRINK_TIME);
-    let deadline = test_deadline.or(deadline).or(program_deadline);
+    let deadline = deadline.or(program_deadline);
     let minimized = shrink_to_smallest(loader, scenarios, MAX_SHRINK_RUNS, jobs, &|| {
         with_progress(&Progress::increment);
         match deadline.is_some_and(|deadline| Instant::now() > deadline) {

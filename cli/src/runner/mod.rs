@@ -246,34 +246,7 @@ pub fn run_all(
             if let Some(profile) = &profile {
                 out.print(format_args!("\n{profile}"));
             }
-            for fault in &run.faults {
-                if let Some(reason) = fault.outside_model {
-                    out.note(format_args!(
-                        "warning: {}: {} may not tolerate {} ({}): {reason}",
-                        scenario.name, scenario.protocol_name, fault.id, fault.description
-                    ));
-                }
-                let Some(reason) = &fault.why_never_fired else {
-                    continue;
-                };
-                let message = format!(
-                    "{}: {} never fired ({}), so the run does not test it: {reason}",
-                    scenario.name, fault.id, fault.description
-                );
-                if args.strict {
-                    out.eprintln(format_args!("error: {message}"));
-                } else {
-                    out.note(format_args!("warning: {message}"));
-                }
-            }
-            if let Some(TooManyFaulty { faulty, tolerance }) = run.too_many_faulty {
-                let (nodes, protocol) = (scenario.nodes, &scenario.protocol_brief);
-                out.note(format_args!(
-                    "warning: {}: {faulty} of {nodes} nodes are faulty, but {protocol} tolerates {} ({}), so its \
-                        guarantees do not apply",
-                    scenario.name, tolerance.max_faulty, tolerance.rule
-                ));
-            }
+            print_fault_warnings(out, scenario, &run, args.strict);
         });
         if args.snapshot || args.update_snapshots {
             progress.suspend(|| check_snapshot(out, planned_run, args.update_snapshots, &mut case));
@@ -467,4 +440,37 @@ fn reproduce_command(planned: &PlannedRun, overrides: &OverrideArgs, runs_dir: &
     }
     let arguments = plan::reproduce_arguments(planned, overrides);
     format!("{} run {}", program_name(), shell_join(&arguments))
+}
+
+/// Warns about faults that never fired or that the protocol does not tolerate. With `strict`, a fault that never fired
+/// is an error.
+pub fn print_fault_warnings(out: Console, scenario: &Scenario, run: &Run, strict: bool) {
+    for fault in &run.faults {
+        if let Some(reason) = fault.outside_model {
+            out.note(format_args!(
+                "warning: {}: {} may not tolerate {} ({}): {reason}",
+                scenario.name, scenario.protocol_name, fault.id, fault.description
+            ));
+        }
+        let Some(reason) = &fault.why_never_fired else {
+            continue;
+        };
+        let message = format!(
+            "{}: {} never fired ({}), so the run does not test it: {reason}",
+            scenario.name, fault.id, fault.description
+        );
+        if strict {
+            out.eprintln(format_args!("error: {message}"));
+        } else {
+            out.note(format_args!("warning: {message}"));
+        }
+    }
+    if let Some(TooManyFaulty { faulty, tolerance }) = run.too_many_faulty {
+        let (nodes, protocol) = (scenario.nodes, &scenario.protocol_brief);
+        out.note(format_args!(
+                    "warning: {}: {faulty} of {nodes} nodes are faulty, but {protocol} tolerates {} ({}), so its \
+                        guarantees do not apply",
+                    scenario.name, tolerance.max_faulty, tolerance.rule
+                ));
+    }
 }

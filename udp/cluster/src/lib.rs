@@ -24,4 +24,4 @@ pub use processes::NODES_MAX;
 pub use recordings::{RecordingFile, consistency_error, read_recordings, replay_recordings};
 pub use run::{RealOutcome, RealRun, bind_addresses, create_run_directory, multicast_group};
 pub use supervisor::{StopFlag, Supervisor};
-pub use timeline::{clock_uncertainty, first_interruption};
+pub use timeline::{clock_uncertainty, first_interruption, last_activity};

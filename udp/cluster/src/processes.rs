@@ -34,8 +34,8 @@ const START_DELAY: Duration = Duration::from_millis(30);
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// Idle time in nanoseconds after which undelivered messages are considered lost.
 const GRACE_NS: u64 = 250_000_000;
-/// Time that a process has to exit after the run ends.
-const EXIT_TIMEOUT: Duration = Duration::from_secs(10);
+/// Time that a process has to start, or to exit after the run ends. Only a hung process should need this long.
+const PROCESS_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// The parent's state for one node.
 struct ChildNode {
@@ -204,7 +204,7 @@ impl Coordinator<'_> {
             if is_stopping
                 && self.clock.now().as_nanos()
                     > self.last_event_at()
-                        + u64::try_from(EXIT_TIMEOUT.as_nanos()).unwrap_or(u64::MAX)
+                        + u64::try_from(PROCESS_TIMEOUT.as_nanos()).unwrap_or(u64::MAX)
             {
                 return Err(io::Error::other("a node did not exit after the stop request").into());
             }
@@ -254,7 +254,7 @@ impl Coordinator<'_> {
     fn wait_until_ready(&mut self) -> Result<(), LoopError> {
         let mut waiting = self.nodes.len();
         while waiting > 0 {
-            match self.receiver.recv_timeout(Duration::from_secs(20)) {
+            match self.receiver.recv_timeout(PROCESS_TIMEOUT) {
                 Ok((id, _, FromNode::Ready(address))) => {
                     self.addresses[id.index()] = address;
                     waiting -= 1;

@@ -60,7 +60,7 @@ pub fn clock_uncertainty(recordings: &[&ParsedRecording]) -> Option<SimDuration>
         .map(|(a, b)| max_lead[a][b])
         .fold(proven.max(0), i128::max);
     let offset = u64::try_from(offset).ok()?;
-    let end = ends.into_iter().max().unwrap_or(SimTime::ZERO);
+    let end = last_activity(recordings);
     Some(SimDuration::from_nanos(
         offset.saturating_add(end.as_nanos() / DRIFT_DIVISOR),
     ))
@@ -75,6 +75,13 @@ pub fn first_interruption(recordings: &[&ParsedRecording]) -> Option<SimTime> {
         _ => None,
     });
     times.min()
+}
+
+/// Returns the time of the last activity in any of the recordings.
+#[must_use]
+pub fn last_activity(recordings: &[&ParsedRecording]) -> SimTime {
+    let ends = recordings.iter().map(|it| end_of(it));
+    ends.max().unwrap_or(SimTime::ZERO)
 }
 
 /// Returns the time of the last activity in a recording.

@@ -89,7 +89,7 @@ impl Termination {
     }
 
     /// Ends the run. `since` is the time at which the system became quiescent, if known.
-    fn stop_quiescent(&mut self, since: Option<SimTime>) {
+    pub(super) fn stop_quiescent(&mut self, since: Option<SimTime>) {
         let stop_reason = if self.stop_when_quiescent && since.is_some() {
             StopReason::Quiescent
         } else {

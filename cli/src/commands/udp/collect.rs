@@ -5,9 +5,9 @@ use std::path::PathBuf;
 use clap::Args;
 use cluster::{
     RecordingFile, clock_uncertainty, consistency_error, create_run_directory, first_interruption,
-    read_recordings, replay_recordings,
+    last_activity, read_recordings, replay_recordings,
 };
-use scenarios::format::Sources;
+use scenarios::format::{Sources, StopWhen};
 use scenarios::registry::Registry;
 use scenarios::run::{ProtocolPanic, evaluate_outcome};
 use scenarios::storage::json;
@@ -19,6 +19,7 @@ use super::report::{FinishedRun, simulate};
 use crate::error::Error;
 use crate::exit::Exit;
 use crate::output::console::Console;
+use crate::runner::print_fault_warnings;
 use crate::shell::{program_name, shell_quote};
 
 /// Arguments of `stormglass udp collect`.
@@ -58,12 +59,24 @@ pub fn collect(out: Console, registry: &Registry, args: &CollectArgs) -> Result<
         return Err(Error::usage(message));
     }
     let mut sources = Sources::new();
-    let scenario = first.scenario(&mut sources, registry).map_err(Error::io)?;
+    let mut scenario = first.scenario(&mut sources, registry).map_err(Error::io)?;
     if let Some(message) = consistency_error(&scenario, &recordings) {
         return Err(Error::usage(message));
     }
-    let parts = replay_recordings(&scenario, &recordings)
+    let mut parts = replay_recordings(&scenario, &recordings)
         .map_err(|divergence| Error::new(Exit::Nondeterminism, divergence))?;
+    let contents: Vec<_> = recordings.iter().map(|it| &it.contents).collect();
+    let (stop, stopped_at) = (scenario.stop, last_activity(&contents));
+    let limit = SimTime::ZERO.after(stop.at);
+    let is_stopped_early = parts.idle_since.is_none() && stopped_at < limit;
+    if is_stopped_early {
+        // The simulation must cover the same period to be comparable, and counts could still have grown.
+        scenario.stop.at = stopped_at.since(SimTime::ZERO);
+        scenario.stop.when = StopWhen::Quiescent;
+        for part in &mut parts.parts {
+            part.outcome.end_time = part.outcome.end_time.min(stopped_at);
+        }
+    }
     let outcome = parts.merge(&scenario);
     let simulated = simulate(&scenario);
     let end = Moment {
@@ -73,10 +86,11 @@ pub fn collect(out: Console, registry: &Registry, args: &CollectArgs) -> Result<
     let panicked = (outcome.stop_reason == StopReason::Panicked)
         .then(|| ProtocolPanic::new(end, "from a recording".to_owned()));
     let mut run = evaluate_outcome(&scenario, outcome, panicked, simulated.metrics.steps);
-    let contents: Vec<_> = recordings.iter().map(|it| &it.contents).collect();
+    scenario.stop = stop;
     let uncertainty = clock_uncertainty(&contents);
     parts.apply_clock_uncertainty(&scenario, uncertainty, &mut run);
-    if let Some(at) = first_interruption(&contents) {
+    // The time limit also interrupts an idle node, if the clock of a peer is behind.
+    if let Some(at) = first_interruption(&contents).or(parts.idle_since.map(|_| limit)) {
         // Use the earliest time that another clock may have shown.
         let earliest = uncertainty.map_or(0, |it| at.as_nanos().saturating_sub(it.as_nanos()));
         parts.apply_interruption(&scenario, SimTime::from_nanos(earliest), &mut run);
@@ -89,6 +103,12 @@ pub fn collect(out: Console, registry: &Registry, args: &CollectArgs) -> Result<
         .iter()
         .flat_map(|it| it.lifecycle(&scenario))
         .collect();
+    if is_stopped_early && simulated.stop_reason == StopReason::Time {
+        notes.push(format!(
+            "the run and its simulation end at {}, so later requests and faults are not tested",
+            stopped_at.since(SimTime::ZERO).rounded()
+        ));
+    }
     let [issued, planned] = [&run, &simulated].map(|it| it.metrics.counters.requests);
     if issued < planned {
         notes.push(format!(
@@ -111,6 +131,7 @@ pub fn collect(out: Console, registry: &Registry, args: &CollectArgs) -> Result<
         id: &id,
         runs_dir: &args.runs_dir,
     };
+    print_fault_warnings(out, &scenario, &run, false);
     let mut document = finished_run.to_json();
     document["notes"] = notes.into();
     document["clock_uncertainty_ns"] = uncertainty.map(SimDuration::as_nanos).into();

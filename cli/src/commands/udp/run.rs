@@ -28,6 +28,7 @@ use crate::output::console::Console;
 use crate::output::progress::Progress;
 use crate::output::run_report;
 use crate::plan::{self, PlannedRun};
+use crate::runner::print_fault_warnings;
 use crate::shell::{program_name, shell_join};
 
 /// Arguments of `stormglass udp run`.
@@ -279,6 +280,7 @@ impl RunCommand<'_> {
             id: &id,
             runs_dir: &args.runs_dir,
         };
+        print_fault_warnings(out, scenario, &run, false);
         let document = finished_run.to_json();
         finished_run.save(out, &document, wall_ms)?;
         let mut text = finished_run.render(out, name_width);

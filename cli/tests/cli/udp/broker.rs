@@ -11,10 +11,8 @@ const BROKER: u32 = 0;
 const CONSUMER: u32 = 1;
 const PRODUCER: u32 = 2;
 
-/// Returns a scenario that commits offsets and results in one write, so no crash causes duplicate processing.
-fn scenario(seconds: u32) -> String {
-    format!(
-        r#"Scenario(
+/// A scenario that commits offsets and results in one write, so no crash causes duplicate processing.
+const SCENARIO: &str = r#"Scenario(
     name: "kept",
     nodes: 3,
     protocol: PartitionedLog(
@@ -22,22 +20,20 @@ fn scenario(seconds: u32) -> String {
         batching: (messages: 10, linger: "5ms"),
     ),
     workload: [
-        (every: "130ms", from: "1ms", until: "{seconds}s", node: 2, do: Publish(key: "ann")),
-        (every: "170ms", from: "1ms", until: "{seconds}s", node: 2, do: Publish(key: "eve")),
+        (every: "130ms", from: "1ms", until: "1h", node: 2, do: Publish(key: "ann")),
+        (every: "170ms", from: "1ms", until: "1h", node: 2, do: Publish(key: "eve")),
     ],
     expect: [
-        "eventually no_lost_message within {seconds}s",
-        "eventually every_publish_answered within {seconds}s",
+        "eventually no_lost_message within 1h",
+        "eventually every_publish_answered within 1h",
         "always no_duplicate_effect",
         "always key_order",
     ],
-    stop: (at: "{seconds}s", when: Never),
-)"#
-    )
-}
+    stop: (at: "1h", when: Never),
+)"#;
 
-fn assert_survives_kills(kills: u32, seconds: u32) {
-    let cluster = Cluster::new(&scenario(seconds), 3, &[PRODUCER]);
+fn assert_survives_kills(kills: u32) {
+    let cluster = Cluster::new(SCENARIO, 3, &[PRODUCER]);
     let [producer, consumer, mut broker] =
         [PRODUCER, CONSUMER, BROKER].map(|node| cluster.start(node, true));
     kill_repeatedly(&cluster, BROKER, kills, &mut broker);
@@ -58,12 +54,12 @@ fn assert_survives_kills(kills: u32, seconds: u32) {
 
 #[test]
 fn acknowledged_messages_survive_broker_crashes() {
-    assert_survives_kills(6, 100);
+    assert_survives_kills(6);
 }
 
 /// The full-length version, with 50 kills.
 #[test]
 #[ignore = "slow: 50 kills"]
 fn acknowledged_messages_survive_fifty_broker_crashes() {
-    assert_survives_kills(50, 600);
+    assert_survives_kills(50);
 }

@@ -158,6 +158,34 @@ fn stopping_a_node_early_is_inconclusive() {
     assert_eq!(verdicts(&run), ["pending"], "{run}");
 }
 
+/// Nodes that are started by hand cannot detect quiescence, so they wait until `stop.at`.
+#[test]
+#[ignore = "slow: waits until the time limit"]
+fn waiting_for_the_time_limit_is_not_activity() {
+    let fields = r#"expect: ["eventually quiescent within 20s", "deliveries == 2"]"#;
+    let workspace = workspace("x", fields);
+    let options = r#"--peers peers.ron -o out --set stop.at="25s""#;
+    for node in [0, 1].map(|id| start(&workspace, id, options)) {
+        node.wait(COMMAND_TIMEOUT);
+    }
+    let run = workspace
+        .run(&["udp", "collect", "out", "--json"])
+        .first_run();
+    assert_eq!(verdicts(&run), ["held", "held"], "{run}");
+}
+
+/// Node 1 is idle when it is stopped, but node 0 has a second request.
+#[test]
+fn a_count_is_undecided_if_the_nodes_stop_early() {
+    let workspace = workspace("", "");
+    let scenario = r#"Scenario(name: "two", nodes: 2, protocol: EagerMulticast, links: Assumed(Reliable),
+        workload: [(every: "50min", count: 2, node: 0, do: Multicast("x"))],
+        stop: (at: "1h", when: Never), expect: ["messages <= 2"])"#;
+    workspace.write("two.ron", scenario);
+    let run = run_staggered(&workspace, 0, Duration::ZERO, "");
+    assert_eq!(verdicts(&run), ["pending"], "{run}");
+}
+
 #[test]
 fn an_interrupted_wait_leaves_no_database() {
     let workspace = workspace("x", r#"expect: ["always no_creation"]"#);

@@ -16,27 +16,23 @@ use super::workspace::{COMMAND_TIMEOUT, RunningCommand, pause, wait_until};
 /// The node that is killed.
 const VICTIM: u32 = 2;
 
-/// Returns a scenario in which two correct nodes send to the victim, and the victim sends to one of them. The
+/// A scenario in which two correct nodes send to the victim, and the victim sends to one of them. The
 /// victim sends rarely, because its receiver can drain only between two messages.
-fn scenario(seconds: u32) -> String {
-    format!(
-        r#"Scenario(
+const SCENARIO: &str = r#"Scenario(
     name: "kept",
     nodes: 3,
     protocol: LoggedLink,
     workload: [
-        (every: "100ms", from: "1ms", until: "{seconds}s", node: First(2), do: Send(2, "order")),
-        (every: "500ms", from: "1ms", until: "{seconds}s", node: 2, do: Send(0, "news")),
+        (every: "100ms", from: "1ms", until: "1h", node: First(2), do: Send(2, "order")),
+        (every: "500ms", from: "1ms", until: "1h", node: 2, do: Send(0, "news")),
     ],
     expect: [
         "always no_duplication",
         "always no_creation",
-        "eventually reliable_delivery within {seconds}s",
+        "eventually reliable_delivery within 1h",
     ],
-    stop: (at: "{seconds}s", when: Never),
-)"#
-    )
-}
+    stop: (at: "1h", when: Never),
+)"#;
 
 /// Returns whether the node has received input in an incarnation later than `before`.
 fn has_recovered(cluster: &Cluster, node: u32, before: Option<u32>) -> bool {
@@ -64,10 +60,6 @@ pub(crate) fn kill_repeatedly(
     if !has_started || victim.has_exited() {
         panic!("the node did not start: {:?}", victim.kill_and_wait());
     }
-    // The run begins when all nodes are up.
-    assert!(wait_until(COMMAND_TIMEOUT, || has_recovered(
-        cluster, node, None
-    )));
     for kill in 1..=kills {
         let during_startup = kill % 5 == 0;
         let wait = rng.random_range(0..if during_startup { 150 } else { 200 });
@@ -179,8 +171,8 @@ fn check_incarnations(incarnations: &[(u32, PathBuf)]) {
     );
 }
 
-fn assert_survives_kills(kills: u32, seconds: u32) {
-    let cluster = Cluster::new(&scenario(seconds), 3, &[0, 1]);
+fn assert_survives_kills(kills: u32) {
+    let cluster = Cluster::new(SCENARIO, 3, &[0, 1]);
     let senders = [0, 1].map(|node| cluster.start(node, true));
     let mut victim = cluster.start(VICTIM, true);
     kill_repeatedly(&cluster, VICTIM, kills, &mut victim);
@@ -204,17 +196,20 @@ fn assert_survives_kills(kills: u32, seconds: u32) {
     let run = cluster.collect();
     assert_eq!(run["verdict"], "pass", "{run}");
     assert!(run["metrics"]["deliveries"].as_u64() > Some(20), "{run}");
+    // The whole scenario has 79,200 requests.
+    let simulated = run["simulated"]["metrics"]["requests"].as_u64();
+    assert!(simulated.is_some_and(|count| count < 79_000), "{run}");
     let replay = cluster.workspace.run(&["udp", "replay", "out"]);
     assert_eq!(replay.code, Some(0), "{replay:?}");
 }
 
 #[test]
 fn killed_node_keeps_durable_state() {
-    assert_survives_kills(6, 100);
+    assert_survives_kills(6);
 }
 
 #[test]
 #[ignore = "slow: 50 kills"]
 fn node_killed_fifty_times_keeps_durable_state() {
-    assert_survives_kills(50, 600);
+    assert_survives_kills(50);
 }

@@ -14,31 +14,27 @@ use super::workspace::{COMMAND_TIMEOUT, RunningCommand, pause, wait_until};
 const SERVERS: u32 = 3;
 const CLIENTS: u32 = 2;
 
-/// Returns a scenario in which one client increments a counter, the other reads it, and both make deposits. Timeouts
+/// A scenario in which one client increments a counter, the other reads it, and both make deposits. Timeouts
 /// are long so that a busy host does not cause repeated elections.
-fn scenario(seconds: u32) -> String {
-    format!(
-        r#"Scenario(
+const SCENARIO: &str = r#"Scenario(
     name: "kept",
     nodes: 5,
     protocol: ReplicatedService(
         servers: 3, timeout: "1s", compact_every: 50, raft: (timeout: "600ms", heartbeat: "100ms"),
     ),
     workload: [
-        (every: "150ms", from: "1s", until: "{seconds}s", node: 3, do: Call(Add)),
-        (every: "200ms", from: "1s", until: "{seconds}s", node: 4, do: Call(Read)),
-        (every: "310ms", from: "1s", until: "{seconds}s", node: [3, 4], do: Call(Deposit("ann", 1))),
+        (every: "150ms", from: "1s", until: "1h", node: 3, do: Call(Add)),
+        (every: "200ms", from: "1s", until: "1h", node: 4, do: Call(Read)),
+        (every: "310ms", from: "1s", until: "1h", node: [3, 4], do: Call(Deposit("ann", 1))),
     ],
     expect: [
         "always linearizability",
         "always at_most_once_effect",
         "always honest_outcome",
-        "eventually exactly_once_effect within {seconds}s",
+        "eventually exactly_once_effect within 1h",
     ],
-    stop: (at: "{seconds}s", when: Never),
-)"#
-    )
-}
+    stop: (at: "1h", when: Never),
+)"#;
 
 /// Returns the number of indications of each server in its current incarnation. Only a leader emits indications.
 fn indication_counts(cluster: &Cluster) -> [usize; SERVERS as usize] {
@@ -74,8 +70,8 @@ fn wait_for_leader(cluster: &Cluster) -> usize {
     leader.expect("a leader should have been found")
 }
 
-fn assert_survives_kills(kills: u32, seconds: u32) {
-    let cluster = Cluster::new(&scenario(seconds), SERVERS + CLIENTS, &[3, 4]);
+fn assert_survives_kills(kills: u32) {
+    let cluster = Cluster::new(SCENARIO, SERVERS + CLIENTS, &[3, 4]);
     let mut nodes: Vec<RunningCommand> = (0..SERVERS + CLIENTS)
         .map(|node| cluster.start(node, true))
         .collect();
@@ -114,12 +110,12 @@ fn assert_survives_kills(kills: u32, seconds: u32) {
 
 #[test]
 fn acknowledged_calls_survive_leader_crashes() {
-    assert_survives_kills(2, 100);
+    assert_survives_kills(2);
 }
 
 /// The full-length version, with 50 kills.
 #[test]
 #[ignore = "slow: 50 kills"]
 fn acknowledged_calls_survive_fifty_leader_crashes() {
-    assert_survives_kills(50, 600);
+    assert_survives_kills(50);
 }

@@ -60,6 +60,8 @@ pub struct UntimedScenario {
     communicates: bool,
     /// Whether every real run decides some assertion. A run that is cut short may leave all liveness properties pending.
     is_conclusive: bool,
+    /// Whether the faults are removed, because one of them is outside the protocol's fault model.
+    omits_faults: bool,
     /// The assertions about the protocol's port.
     assertions: Vec<String>,
     /// The assertions about process state, which need all nodes in one process.
@@ -84,7 +86,14 @@ impl UntimedScenario {
         if scenario.nodes > nodes_max || scenario.chaos().is_some() || needs_schedule {
             return None;
         }
-        let simulated = run(&scenario, RunOptions::default());
+        let mut simulated = run(&scenario, RunOptions::default());
+        // Outside the fault model, a scenario can depend on its timing. For example, skewed clocks order two writes
+        // correctly only while the writes are far enough apart.
+        let omits_faults = simulated.faults.iter().any(|it| it.outside_model.is_some());
+        if omits_faults {
+            scenario.faults.clear();
+            simulated = run(&scenario, RunOptions::default());
+        }
         let duration_ns = simulated.metrics.virtual_time_ns.min(DURATION_MAX_NS);
         let is_quiescent =
             simulated.stop_reason == StopReason::Quiescent && duration_ns < DURATION_MAX_NS;
@@ -124,6 +133,7 @@ impl UntimedScenario {
             is_quiescent,
             communicates: received > 0,
             is_conclusive,
+            omits_faults,
             assertions,
             invariants,
         })
@@ -171,8 +181,11 @@ impl UntimedScenario {
         if let Some(variant) = &self.variant {
             arguments.extend(["--variant", variant]);
         }
+        if self.omits_faults {
+            arguments.extend(["--set", "faults=[]"]);
+        }
         let stop = if self.is_quiescent {
-            r#"stop=(at: "100s", when: Quiescent)"#.to_owned()
+            r#"stop=(at: "1h", when: Quiescent)"#.to_owned()
         } else {
             format!(r#"stop.at="{}ns""#, self.duration_ns)
         };
@@ -286,6 +299,16 @@ fn every_protocol_passes_with_one_process_per_node() {
     parallel_map(one_scenario_per_protocol(), |scenario| {
         scenario.assert_passes(&TestWorkspace::new(), &["--processes"]);
     });
+}
+
+#[test]
+fn a_fault_outside_the_fault_model_is_reported() {
+    let workload = r#"workload=[(at: "1ms", node: 0, do: Write("a"))]"#;
+    let output = TestWorkspace::new().run(&["udp", "run", "bounded-skew", "--set", workload]);
+    assert!(
+        output.stderr.contains("may not tolerate faults[0]"),
+        "{output:?}"
+    );
 }
 
 /// Negative control. The sender crashes after its second send in every schedule.
