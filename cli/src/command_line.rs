@@ -246,8 +246,7 @@ fn exit_with_error(mut error: clap::Error, registry: &Registry) -> ! {
         Some(ContextValue::String(command)) => command.as_str(),
         _ => "",
     };
-    let usage = error.get(ContextKind::Usage);
-    let usage = usage.map(ToString::to_string).unwrap_or_default();
+    let invoked = invoked_command();
     let text = |kind| match error.get(kind) {
         Some(ContextValue::String(text)) => text.as_str(),
         _ => "",
@@ -257,10 +256,15 @@ fn exit_with_error(mut error: clap::Error, registry: &Registry) -> ! {
         text(ContextKind::InvalidValue),
     );
     let matches_flag = |(command, mistaken_flag, _): &&(&str, &str, &str)| {
-        usage.contains(&format!(" {command} ")) && flag == *mistaken_flag
+        invoked.get_name() == *command && flag == *mistaken_flag
     };
     if let Some((.., hint)) = FLAG_HINTS.iter().find(matches_flag) {
         exit_with_message(hint);
+    }
+    if flag.starts_with("--trace <") && value.contains(['.', '/']) {
+        exit_with_message(
+            "`--trace` takes a level; every run is saved, and `stormglass export --to jsonl -o FILE` writes its trace",
+        );
     }
     if flag.starts_with("--to") {
         match value {
@@ -281,18 +285,54 @@ fn exit_with_error(mut error: clap::Error, registry: &Registry) -> ! {
         ));
     }
     if error.kind() == ErrorKind::UnknownArgument && flag.starts_with("--") {
-        let takes_scenario = ["run", "check", "sweep", "explore"]
-            .iter()
-            .any(|it| usage.contains(&format!(" {it} ")));
+        let takes_scenario = ["run", "check", "sweep", "explore"].contains(&invoked.get_name());
         if let Some(path) = scenario_field(&flag[2..], registry).filter(|_| takes_scenario) {
             exit_with_message(&format!(
-                "unknown option `{flag}`: `--set {path}=VALUE` sets that field of the scenario, and `-p NAME=VALUE` sets a parameter"
+                "unknown option `{flag}`: if the scenario has a parameter for `{path}`, use `-p NAME=VALUE`; otherwise use `--set {path}=VALUE`"
             ));
         }
-        // Clap suggests passing the unknown option as a value, which is rarely the intended fix.
-        error.remove(ContextKind::Suggested);
+    }
+    let alternatives = match error.kind() {
+        ErrorKind::InvalidSubcommand => "Commands:\n{subcommands}",
+        ErrorKind::UnknownArgument => "{all-args}",
+        _ => error.exit(),
+    };
+    // Clap suggests passing an unknown option as a value, which is rarely the intended fix.
+    error.remove(ContextKind::Suggested);
+    if !is_typo(&error) {
+        error.remove(ContextKind::SuggestedArg);
+        error.remove(ContextKind::SuggestedSubcommand);
+        let template = format!("{{usage-heading}} {{usage}}\n\n{alternatives}{{after-help}}");
+        let help = invoked.help_template(template).render_help();
+        error.insert(ContextKind::Usage, ContextValue::StyledStr(help));
     }
     error.exit()
+}
+
+/// Returns the innermost subcommand that the arguments of the process name.
+fn invoked_command() -> clap::Command {
+    let mut command = Cli::command();
+    command.build();
+    for argument in std::env::args_os().skip(1) {
+        if let Some(subcommand) = command.find_subcommand(argument) {
+            command = subcommand.clone();
+        }
+    }
+    command
+}
+
+/// Returns whether clap suggests a name that is almost the unknown one. It also suggests unrelated names.
+fn is_typo(error: &clap::Error) -> bool {
+    let text = |kinds: [ContextKind; 2]| {
+        let value = kinds.into_iter().find_map(|kind| error.get(kind))?;
+        Some(value.to_string().replace('-', ""))
+    };
+    let unknown = text([ContextKind::InvalidArg, ContextKind::InvalidSubcommand]);
+    let suggested = text([ContextKind::SuggestedArg, ContextKind::SuggestedSubcommand]);
+    unknown.zip(suggested).is_some_and(|(unknown, suggested)| {
+        suggested.contains(&unknown)
+            || strsim::damerau_levenshtein(&unknown, &suggested) <= 1 + unknown.len() / 6
+    })
 }
 
 /// Returns the path of the scenario's field or network setting with this name.
@@ -326,7 +366,14 @@ pub fn version() -> &'static str {
 #[derive(Debug, Subcommand)]
 enum Command {
     /// Run scenarios, check their assertions and snapshots, and explain any violation
-    #[command(arg_required_else_help = true)]
+    #[command(
+        arg_required_else_help = true,
+        after_help = "\
+See also:
+  stormglass udp run    runs the scenario over real sockets
+  stormglass sweep      varies a parameter and plots the results
+  stormglass trace      prints the events of a run, and `stormglass export` writes them to a file"
+    )]
     Run(RunArgs),
     /// Search for failures over many seeds and random faults, and shrink each failure
     #[command(arg_required_else_help = true)]

@@ -5,6 +5,7 @@ pub(crate) mod event_filter;
 pub(crate) mod export_format;
 
 use std::hash::BuildHasher;
+use std::path::PathBuf;
 use std::str::FromStr;
 
 use clap::{Args, ValueEnum};
@@ -20,7 +21,7 @@ pub struct OverrideArgs {
     /// Set a parameter to a value or an expression: `-p n=10`, `-p k=n-1`
     #[arg(short, long = "param", value_name = "NAME=VALUE")]
     pub params: Vec<String>,
-    /// Set any field: `--set network.loss=0.2`, `--set 'faults[0].node=5'`
+    /// Set any field: `--set network.loss=0.2`, `--set 'faults[0].node=5'`, `--set 'stop.at="5s"'`
     #[arg(long, value_name = "PATH=RON")]
     pub set: Vec<String>,
     /// Remove a fault or another list item: `--without 'faults[1]'`. The other items keep their indexes.
@@ -103,6 +104,15 @@ pub fn parse_duration(text: &str) -> Result<SimDuration, String> {
 /// Parses a size argument.
 pub fn parse_size(text: &str) -> Result<u64, &'static str> {
     read_bytes(text).ok_or("expected a size, such as 512MiB (units: B KiB MiB GiB TiB)")
+}
+
+/// Parses the path of a chart. A path without an extension, such as `-`, selects SVG.
+pub fn parse_image_path(text: &str) -> Result<PathBuf, &'static str> {
+    let path = PathBuf::from(text);
+    let is_supported = path.extension().is_none_or(|it| it == "svg" || it == "png");
+    is_supported
+        .then_some(path)
+        .ok_or("the extension must be `.svg` or `.png`")
 }
 
 /// Parses a positive integer.

@@ -466,7 +466,7 @@ fn chart_does_not_overwrite_unrelated_files() {
             "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"1\"></svg>\n",
         ),
         ("a.png", "\u{89}PNG"),
-        ("thesis.tex", "x"),
+        ("thesis.svg", "x"),
     ] {
         fs::write(dir.join(name), foreign_content).expect("writing the file should succeed");
         let printed = expect_usage_error(dir, &["plot", "latest", "-o", name]);

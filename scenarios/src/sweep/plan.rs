@@ -2,6 +2,7 @@
 
 mod description;
 
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use sim_core::kernel::canonical::StableHasher;
@@ -14,6 +15,7 @@ use crate::format::{
     Sweep, SweepSeeds, TraceLevel, Value, includes_point, read,
 };
 use crate::metrics;
+use crate::syntax::resolved::RonValue;
 use description::describe;
 pub use description::{Axis, SweepDescription};
 
@@ -352,6 +354,7 @@ impl Plan {
         registry: &[&dyn RegistryEntry],
     ) -> Result<(), Vec<Diagnostic>> {
         let mut hash = StableHasher::default();
+        let mut inputs = vec![StableHasher::default(); self.points.len()];
         for (point, values) in self.points.iter().enumerate() {
             for variant in 0..self.variants.len() {
                 let overrides = self.overrides_at(point, variant);
@@ -395,6 +398,9 @@ impl Plan {
                     self.description.add_theory(theory);
                 }
                 self.theory.push(columns);
+                let mut substituted = scenario.tree.clone();
+                substituted.set("params", RonValue::Map(Vec::new()));
+                inputs[point].write_bytes(substituted.to_line().as_bytes());
                 let mut identity = StableHasher::default();
                 identity.write_bytes(scenario.identity().as_bytes());
                 for replicate in 0..self.description.seeds {
@@ -413,6 +419,14 @@ impl Plan {
                     });
                 }
             }
+        }
+        let mut parameters = base.sweep.axes.iter().filter(|axis| !axis.is_field);
+        if let Some(axis) = parameters.find(|axis| self.is_ineffective(&axis.name, &inputs)) {
+            let name = &axis.name;
+            let title = format!("every value of `{name}` gives the same runs");
+            let help = format!("use the parameter in a field, as in `nodes: \"{name}\"`");
+            let diagnostic = Diagnostic::error(format::Code::S140, axis.span, title);
+            return Err(vec![diagnostic.label("varied here").help(help, Vec::new())]);
         }
         self.description.select_reported(base);
         // Measured metrics and theoretical predictions appear in the rows, so the hash includes them.
@@ -433,6 +447,16 @@ impl Plan {
         hash.write_word(self.description.format.into());
         self.description.scenario_hash = format!("{:016x}", hash.finish());
         Ok(())
+    }
+
+    /// Returns whether some points differ only in `axis`, and all such points have equal `inputs`.
+    fn is_ineffective(&self, axis: &str, inputs: &[StableHasher]) -> bool {
+        let mut by_other_axes = BTreeMap::new();
+        let are_equal = self.points.iter().zip(inputs).all(|(point, input)| {
+            let others: Vec<_> = point.iter().filter(|(name, _)| name != axis).collect();
+            *by_other_axes.entry(others).or_insert(input.finish()) == input.finish()
+        });
+        are_equal && by_other_axes.len() < self.points.len()
     }
 
     fn overrides_at(&self, point: usize, variant: usize) -> Overrides {

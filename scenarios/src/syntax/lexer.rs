@@ -71,6 +71,7 @@ pub(crate) fn tokenize(text: &str) -> Result<Vec<(Token<'_>, Range<usize>)>, Exp
                 '&' => " (write `and`)",
                 '|' => " (write `or`)",
                 '!' => " (write `not`)",
+                '^' => " (write a power as a product, such as `n*n`)",
                 '=' => " (write `==`)",
                 _ => "",
             };

@@ -165,7 +165,15 @@ impl Context<'_> {
                         "parameter `{}` must be a number, a string or a boolean",
                         sanitize_input(&name)
                     );
-                    self.report(Diagnostic::error(Code::S104, raw.span, title).label(label));
+                    let note = format!(
+                        "a parameter has one value; `stormglass sweep FILE -s {}=4,8,16` runs several",
+                        sanitize_input(&name)
+                    );
+                    self.report(
+                        Diagnostic::error(Code::S104, raw.span, title)
+                            .label(label)
+                            .note(note),
+                    );
                     None
                 }
             };

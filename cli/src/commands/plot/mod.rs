@@ -12,6 +12,7 @@ use viz::Chart;
 use viz::runs::{self, LabeledTrace};
 
 use crate::args::chart::ChartArgs;
+use crate::args::parse_image_path;
 use crate::error::Error;
 use crate::exit::Exit;
 use crate::output::chart::{PNG_SCALE, is_png, theme, write_charts};
@@ -63,7 +64,7 @@ pub struct PlotArgs {
     #[arg(long = "runs-dir", value_name = "DIR", default_value = "runs")]
     pub runs: PathBuf,
     /// Output file, `.svg` or `.png`
-    #[arg(short, long, value_name = "FILE", default_value = "plot.svg")]
+    #[arg(short, long, value_name = "FILE", default_value = "plot.svg", value_parser = parse_image_path)]
     pub output: PathBuf,
     /// Overwrite a file that Stormglass did not create
     #[arg(long)]

@@ -16,7 +16,9 @@ use scenarios::sweep::{
 use viz::results::{Results, comparisons};
 
 use crate::args::chart::ChartArgs;
-use crate::args::{OverrideArgs, Seed, parse_integer, parse_positive, resolve_shard};
+use crate::args::{
+    OverrideArgs, Seed, parse_image_path, parse_integer, parse_positive, resolve_shard,
+};
 use crate::build_id::build_id;
 use crate::error::Error;
 use crate::exit::Exit;
@@ -57,6 +59,7 @@ pub struct SweepArgs {
     pub seeds: Option<String>,
     /// Plot the results, as `stormglass plot` does. FILE must be `.svg` or `.png`.
     #[arg(long, value_name = "FILE", conflicts_with_all = ["list", "run", "only", "shard", "json"])]
+    #[arg(value_parser = parse_image_path)]
     pub plot: Option<PathBuf>,
     /// Overwrite a file that Stormglass did not create
     #[arg(long, requires = "plot")]

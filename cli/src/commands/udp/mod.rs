@@ -21,6 +21,7 @@ use crate::output::console::Console;
 pub enum UdpCommand {
     /// Run all nodes of a scenario on this host
     #[command(arg_required_else_help = true)]
+    #[command(after_help = "To use several hosts, start `stormglass udp node` on each one.")]
     Run(run::UdpRunArgs),
     /// Run one node of a multi-host cluster
     #[command(arg_required_else_help = true)]

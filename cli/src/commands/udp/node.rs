@@ -72,6 +72,12 @@ pub struct NodeArgs {
 /// Runs one node.
 pub fn node(out: Console, registry: &Registry, args: &NodeArgs) -> Result<Exit, Error> {
     let planned = plan::plan_node(out, registry, &args.file, &args.overrides)?;
+    if !args.peers.exists() {
+        return Err(Error::usage(format!(
+            "{}: no such file; `--peers` takes a peer list, which `stormglass udp keygen DIR -n COUNT` creates",
+            args.peers.display()
+        )));
+    }
     let peers = Peers::read(&args.peers).map_err(Error::usage)?;
     let scenario = &planned.scenario;
     let nodes = scenario.nodes as usize;

@@ -202,7 +202,7 @@ fn second_instance_of_a_node_is_rejected() {
 fn invalid_peers_are_rejected() {
     let node = Node::new();
     let fresh = |peers: &'static str| ["--fresh", "--peers", peers];
-    node.assert_fails(&fresh("nowhere.ron"), 2, &["nowhere.ron", "(os error 2)"]);
+    node.assert_fails(&fresh("nowhere.ron"), 2, &["nowhere.ron", "no such file"]);
     node.workspace.write("words.ron", "peers: everybody");
     node.assert_fails(&fresh("words.ron"), 2, &["words.ron:1:"]);
     node.workspace.write("two.ron", &loopback_peers("brief", 2));

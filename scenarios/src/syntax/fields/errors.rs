@@ -103,6 +103,14 @@ impl<'r> Fields<'r> {
         self.cx.report(diagnostic.help("remove the quotes", edits));
     }
 
+    /// Returns a note that refers to the documentation of a field.
+    pub(super) fn reference_note(&self, field: &str) -> String {
+        format!(
+            "`stormglass explain {}` shows the syntax",
+            self.child_path(field)
+        )
+    }
+
     /// Reports a zero in a field that must be positive.
     pub(crate) fn report_zero(&self, name: &str, reason: &str) {
         let title = format!("`{name}` must be greater than zero");
@@ -133,9 +141,9 @@ impl<'r> Fields<'r> {
                     .label("unknown name")
                     .help(format!("write `{expected_name}( .. )`"), edits)
                 }
-                None => {
-                    error(format!("`{field}` is an anonymous struct")).label("remove this name")
-                }
+                None => error(format!("`{field}` is an anonymous struct"))
+                    .label("remove this name")
+                    .note(self.reference_note(field)),
             };
             return self.cx.report(diagnostic);
         }

@@ -112,6 +112,7 @@ impl<'r> Fields<'r> {
                 let title = format!("`{name}` must be a list, `[ .. ]`");
                 let diagnostic = Diagnostic::error(Code::S104, raw.span, title)
                     .label(format!("found {}", other.describe()));
+                let diagnostic = diagnostic.note(self.reference_note(name));
                 let SourceSpan { start, end, .. } = raw.span;
                 let edits = vec![(start..start, "[".to_owned()), (end..end, "]".to_owned())];
                 self.cx
