@@ -27,6 +27,7 @@ pub(crate) struct Incarnation<M: StateMachine> {
     /// The source of each handler's seed. Some libraries request entropy once per process, and so only in the first
     /// run. Separate seeds keep such a request from shifting the entropy of later handlers.
     entropy: StableHasher,
+    interposer: Option<&'static dyn Interposer>,
 }
 
 impl<M: StateMachine> Incarnation<M> {
@@ -35,6 +36,7 @@ impl<M: StateMachine> Incarnation<M> {
             machine: None,
             cx: None,
             entropy: StableHasher::default(),
+            interposer: None,
         }
     }
 
@@ -44,7 +46,8 @@ impl<M: StateMachine> Incarnation<M> {
 
     /// Handles one input, and appends the resulting outputs to `outputs`.
     pub(crate) fn handle(&mut self, input: Input<M>, env: &mut Env, outputs: &mut Vec<Output<M>>) {
-        if let Input::Boot(_, boot) = &input {
+        if let Input::Boot(settings, boot) = &input {
+            self.interposer = settings.hosting().interposer;
             let (storage, has_lost_writes) = Storage::recover(&boot.disk, env);
             outputs.extend(has_lost_writes.then_some(Output::Mark("unsynced_writes_lost")));
             self.cx = Some(Context::new(env.clone(), storage, boot.incarnation));
@@ -68,7 +71,7 @@ impl<M: StateMachine> Incarnation<M> {
             }
         };
         cx.swap_env(env);
-        let reads = match M::Settings::INTERPOSER {
+        let reads = match self.interposer {
             Some(interposer) => interposer.call(inputs, &mut handler),
             None => {
                 handler();

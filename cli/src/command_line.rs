@@ -201,6 +201,7 @@ const FLAG_HINTS: &[(&str, &str, &str)] = &[
         "--udp",
         "`stormglass udp run FILE` runs a scenario over UDP",
     ),
+    ("plot", "--services", "use `--graph`"),
     ("run", "--format", "`--json` prints the result as JSON"),
     (
         "run",

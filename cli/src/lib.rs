@@ -50,20 +50,15 @@ pub use determinism;
 pub use macros::stormglass_payload as payload;
 pub use scenarios::registry::Registry;
 #[cfg(feature = "builtin")]
-pub use {builtin::builtin_registry, protocols};
+pub use {builtin::builtin_registry, builtin::external_registry, protocols};
 
 /// Imports for a module that implements a protocol and its specification.
 pub mod prelude {
     pub use crate::payload;
     pub use macros::Settings;
-    pub use scenarios::format::{
-        Fields, constructor, delay_distribution, flag, integer, list, node, nodes, number, one_of,
-        one_of_named, positive_time, probability, signed_integer, signed_time, size, structure,
-        text, time,
-    };
-    pub use scenarios::port_spec::{MetricSpec, PortSpec, PropertySpec};
     pub use scenarios::registry::Registry;
     pub use serde::{Deserialize, Serialize};
+    pub use sim_core::kernel::port_spec::{MetricSpec, PortSpec, PropertySpec};
     pub use sim_core::kernel::prelude::*;
     pub use sim_core::kernel::settings::{Settings, Variation};
     pub use sim_core::kernel::text::Text;
@@ -80,8 +75,8 @@ pub mod property {
     pub use sim_core::kernel::property::{
         Adapted, CheckResult, Checker, Context, Disruptions, Exempt, FailurePattern, Ignored,
         MeasuredValue, Measurement, Metric, MetricUnit, Moment, Obligation, ObligationStatus,
-        ObligationSummary, Obligations, Observation, Property, PropertyKind, RunEnd, Stopwatch,
-        Violation, always, leads_to,
+        ObligationSummary, Obligations, Observation, Property, PropertyInfo, PropertyKind, RunEnd,
+        Stopwatch, Violation, always, leads_to,
     };
     pub use sim_core::kernel::time::SimTime;
 }

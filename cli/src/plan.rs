@@ -37,7 +37,7 @@ impl PlannedRun {
         sources: &mut Sources,
         path: &str,
         text: String,
-        registry: &[&dyn RegistryEntry],
+        registry: &[RegistryEntry],
     ) -> Option<PlannedRun> {
         let source = sources.add(path, text);
         let overrides = Overrides::default();
@@ -178,14 +178,14 @@ pub fn plan_runs_in_ci(
                 ));
     }
     for planned in &planned {
-        let program = planned.scenario.protocol.external_program();
+        let program = planned.scenario.protocol.hosting.program.as_ref();
         program.map_or(Ok(()), |program| {
             check_executable(&program.path, &program.directory)
         })?;
     }
     let mut interposers = planned
         .iter()
-        .flat_map(|it| it.scenario.protocol.interposer());
+        .flat_map(|it| it.scenario.protocol.hosting.interposer);
     if interposers.any(|interposer| !interposer.is_supported()) {
         out.eprintln(
             "warning: entropy and clocks can be virtualized only on Linux with dynamically linked glibc; if the \
@@ -219,7 +219,7 @@ pub fn check_executable(program: &str, directory: &Path) -> Result<(), Error> {
 
 /// Fails if the scenario runs in real time, because searching and shrinking repeat runs.
 pub fn require_reproducible(scenario: &Scenario) -> Result<(), Error> {
-    match scenario.protocol.is_reproducible() {
+    match scenario.protocol.hosting.is_reproducible() {
         true => Ok(()),
         false => Err(Error::usage(format!(
             "{}: the nodes run in real time, so a failure cannot be reproduced or minimized; use `{} run`, or \

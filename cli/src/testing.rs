@@ -7,11 +7,11 @@ use std::sync::{Mutex, Once, PoisonError};
 use std::time::Duration;
 
 use clap::Parser;
-use scenarios::port_spec::PortSpec;
 use scenarios::protocol_spec::{LinkRequirement, ProtocolSpec};
 use scenarios::registry::Registry;
 use scenarios::run::{is_simulating, record_panic_location};
 pub use scenarios::testing::*;
+use sim_core::kernel::port_spec::PortSpec;
 
 use crate::commands::check::{CheckArgs, check};
 use crate::commands::explore::{ExploreArgs, explore};

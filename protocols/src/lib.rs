@@ -29,6 +29,3 @@ pub mod services;
 pub mod shared_memory;
 pub mod snapshot;
 pub mod standalone_links;
-
-/// The upper bound for counts in a scenario. Larger values are assumed to be errors.
-const MAX_COUNT: u32 = 1_000_000;

@@ -251,13 +251,14 @@ impl ProtocolSpec for IvySettings {
         messages: MessageComplexity::Approximate("4 per page fault, +2 per invalidated copy"),
         source: "Li and Hudak 1989",
         layers: &["Ivy"],
+        ..ProtocolInfo::DEFAULT
     };
     type Port = SharedMemory;
     type Message = Message;
     type Links = Reliable;
 
-    fn fault_tolerance(&self, _: u32) -> Option<FaultTolerance> {
-        Some(FaultTolerance::NO_CRASH)
+    fn fault_assumptions(&self, _: u32) -> FaultAssumptions {
+        FaultTolerance::NO_CRASH.into()
     }
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {

@@ -148,13 +148,14 @@ impl ProtocolSpec for ChandyLamportSettings {
         ]),
         source: "Chandy and Lamport 1985",
         layers: &["ChandyLamport"],
+        ..ProtocolInfo::DEFAULT
     };
     type Port = Snapshot;
     type Message = Message;
     type Links = Fifo;
 
-    fn fault_tolerance(&self, _: u32) -> Option<FaultTolerance> {
-        Some(FaultTolerance::NO_CRASH)
+    fn fault_assumptions(&self, _: u32) -> FaultAssumptions {
+        FaultTolerance::NO_CRASH.into()
     }
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {

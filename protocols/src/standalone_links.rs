@@ -7,7 +7,7 @@
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::text::Text;
 
-use crate::link::IdentityLink;
+use crate::link::{IdentityLink, PointToPoint};
 
 /// Declares a protocol without parameters that exposes a link directly.
 macro_rules! link {
@@ -23,14 +23,15 @@ macro_rules! link {
                 messages: MessageComplexity::Approximate($messages),
                 source: $source,
                 layers: &[],
+                fault_model: FaultModel::$model,
+                ..ProtocolInfo::DEFAULT
             };
-            const FAULT_MODEL: FaultModel = FaultModel::$model;
-            type Port = Link<Text, $guarantee>;
+            type Port = PointToPoint<$guarantee>;
             type Message = Text;
             type Links = $guarantee;
 
             fn layers(self, _: NodeId) -> impl Layers<Self> {
-                IdentityLink::new()
+                IdentityLink::new().offering()
             }
         }
     };

@@ -12,19 +12,19 @@ use spec::link::tcp::Tls;
 use crate::format::{FaultKind, LinkLayerSpec, Scenario};
 
 /// The name and description of the property.
-pub const INFO: PropertyInfo = PropertyInfo {
-    name: "confidentiality",
-    number: "",
-    kind: PropertyKind::Safety,
-    description: "An eavesdropper without keys cannot read any message that it captures.",
-};
+pub const INFO: PropertyInfo = PropertyInfo::new(
+    "confidentiality",
+    PropertyKind::Safety,
+    "An eavesdropper without keys cannot read any message that it captures.",
+);
 
 /// Returns whether `name` refers to this property. A protocol's own property with the same name takes precedence.
 pub(crate) fn is_named(scenario: &Scenario, name: &str) -> bool {
     name == INFO.name
         && scenario
             .protocol
-            .properties()
+            .entry
+            .properties
             .iter()
             .all(|info| info.name != name)
 }

@@ -10,8 +10,8 @@ use sim_core::kernel::id::NodeId;
 use sim_core::kernel::overlay::Overlay;
 use sim_core::kernel::port::{Port, Req};
 use sim_core::kernel::property::{
-    CheckResult, ExcludeNodes, Metric, Moment, MostNodes, Observation, Property, ReportExemptions,
-    RunEnd, Violation,
+    CheckResult, ExcludeNodes, Metric, Moment, MostNodes, Observation, Property, Quiescence,
+    ReportExemptions, RunEnd, Violation,
 };
 use sim_core::kernel::protocol::{Node, Protocol};
 use sim_core::kernel::time::{SimDuration, SimTime};
@@ -21,8 +21,8 @@ use spec::byzantine::{Byzantine, ByzantineBehavior};
 use spec::link::{AnyLink, Keyring, LinkConfig, Ttl};
 
 use crate::metrics::split_label;
-use crate::port_spec::{PortSpec, property_specs};
 use crate::protocol_spec::RunnableSpec;
+use sim_core::kernel::port_spec::{Explainer, PortSpec, PropertySpec};
 
 /// A function that returns the keyring of each node.
 pub type Keys = Rc<dyn Fn(NodeId) -> Keyring>;
@@ -323,7 +323,7 @@ impl MonitorConfig {
                 observation,
             } in observations
             {
-                if let Some(Err(violation)) = observe_encoded(&mut *property, *moment, observation)
+                if let Some(Err(violation)) = observation.decode(|it| property.observe(*moment, it))
                 {
                     return PropertyVerdict {
                         result: CheckResult::Violated(violation),
@@ -388,35 +388,43 @@ impl<P: Port> Property<P> for HistoryRecorder {
     }
 }
 
-/// Decodes `observation` and passes it to `property`. Returns `None` if the payload is invalid for the port `P`.
-fn observe_encoded<P: Port>(
-    property: &mut dyn Property<P>,
-    moment: Moment,
-    observation: &EncodedObservation,
-) -> Option<Result<(), Violation>> {
-    Some(match observation {
-        EncodedObservation::Requested(node, bytes) => property.observe(
-            moment,
-            &Observation::Requested(*node, &wire::decode(bytes)?),
-        ),
-        EncodedObservation::Indicated(node, bytes) => property.observe(
-            moment,
-            &Observation::Indicated(*node, &wire::decode(bytes)?),
-        ),
-        EncodedObservation::Absent(node) => property.observe(moment, &Observation::Absent(*node)),
-        EncodedObservation::Crashed(node) => property.observe(moment, &Observation::Crashed(*node)),
-        EncodedObservation::Recovered(node) => {
-            property.observe(moment, &Observation::Recovered(*node))
-        }
-        EncodedObservation::Byzantine(node) => {
-            property.observe(moment, &Observation::Byzantine(*node))
-        }
-        EncodedObservation::Omitted(node) => property.observe(moment, &Observation::Omitted(*node)),
-        EncodedObservation::Disrupted(until) => {
-            property.observe(moment, &Observation::Disrupted(*until))
-        }
-        EncodedObservation::Healed => property.observe(moment, &Observation::Healed),
-    })
+impl EncodedObservation {
+    /// Decodes the observation and passes it to `observe`. Returns `None` if the payload is invalid for the port `P`.
+    fn decode<P: Port, T>(&self, observe: impl FnOnce(&Observation<'_, P>) -> T) -> Option<T> {
+        Some(match self {
+            Self::Requested(node, bytes) => {
+                observe(&Observation::Requested(*node, &wire::decode(bytes)?))
+            }
+            Self::Indicated(node, bytes) => {
+                observe(&Observation::Indicated(*node, &wire::decode(bytes)?))
+            }
+            Self::Absent(node) => observe(&Observation::Absent(*node)),
+            Self::Crashed(node) => observe(&Observation::Crashed(*node)),
+            Self::Recovered(node) => observe(&Observation::Recovered(*node)),
+            Self::Byzantine(node) => observe(&Observation::Byzantine(*node)),
+            Self::Omitted(node) => observe(&Observation::Omitted(*node)),
+            Self::Disrupted(until) => observe(&Observation::Disrupted(*until)),
+            Self::Healed => observe(&Observation::Healed),
+        })
+    }
+}
+
+/// An [`Explainer`] whose port is erased.
+pub(crate) trait AnyExplainer {
+    fn observe(&mut self, recorded: &RecordedObservation);
+    fn finish(&self, name: &dyn Fn(NodeId) -> String) -> Option<(Moment, Vec<String>)>;
+}
+
+impl<P: Port> AnyExplainer for Box<dyn Explainer<P>> {
+    fn observe(&mut self, recorded: &RecordedObservation) {
+        recorded
+            .observation
+            .decode(|it| (**self).observe(recorded.moment, it));
+    }
+
+    fn finish(&self, name: &dyn Fn(NodeId) -> String) -> Option<(Moment, Vec<String>)> {
+        (**self).finish(name)
+    }
 }
 
 impl fmt::Debug for Experiment {
@@ -426,4 +434,14 @@ impl fmt::Debug for Experiment {
             .field("links", &self.links)
             .finish_non_exhaustive()
     }
+}
+
+/// Returns the port's properties plus the built-in `quiescent` property. Every protocol that offers the port can use
+/// them.
+pub(crate) fn property_specs<P: PortSpec>() -> Vec<PropertySpec<P>> {
+    let mut specs = P::properties();
+    specs.push(PropertySpec::new(Quiescence::INFO, |_| {
+        Quiescence::default()
+    }));
+    specs
 }

@@ -17,8 +17,6 @@ pub mod marks;
 pub mod metrics;
 pub mod overlay;
 mod pool;
-pub mod port_spec;
-mod ports;
 pub mod protocol_spec;
 pub mod registry;
 pub mod run;
@@ -28,5 +26,3 @@ pub mod storage;
 pub mod sweep;
 mod syntax;
 pub mod testing;
-
-pub use spec::rpc::Services;

@@ -10,7 +10,7 @@ use sim_core::kernel::port::{
 pub use sim_core::kernel::protocol_spec::ProtocolSpec;
 
 use crate::format::LinkGuarantee;
-use crate::port_spec::PortSpec;
+use sim_core::kernel::port_spec::PortSpec;
 
 /// A [`ProtocolSpec`] whose port and links scenarios support.
 pub(crate) trait RunnableSpec: ProtocolSpec<Port: PortSpec, Links: LinkRequirement> {}

@@ -57,10 +57,13 @@ impl ProtocolSpec for Plain {
 
 impl ProtocolSpec for Interposed {
     const INFO: ProtocolInfo = ProtocolInfo::new("Node", "with an interposer");
-    const INTERPOSER: Option<&dyn Interposer> = Some(&determinism::LibcInterposer);
     type Port = Consensus<Text, Uniform>;
     type Message = Packet<Node<Self>>;
     type Links = FairLoss;
+
+    fn hosting(&self) -> Hosting {
+        Hosting::interposed(&determinism::LibcInterposer)
+    }
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {
         host::<Node<Self>>(self)

@@ -130,8 +130,8 @@ impl ProtocolSpec for AsyncPaxos {
     type Message = Packet<Async<Self>>;
     type Links = FairLoss;
 
-    fn fault_tolerance(&self, nodes: u32) -> Option<FaultTolerance> {
-        Some(FaultTolerance::majority(nodes))
+    fn fault_assumptions(&self, nodes: u32) -> FaultAssumptions {
+        FaultTolerance::majority(nodes).into()
     }
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {

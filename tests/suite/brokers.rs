@@ -3,7 +3,7 @@
 //! `tests/validation/brokers.py` creates the recordings and describes their format.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use protocols::messaging::publish_subscribe::{
     self, Indication, Request, TopicFilter, TopicsSettings,
@@ -14,75 +14,27 @@ use protocols::messaging::queue::{
 use protocols::messaging::{
     ConfirmStatus, MessageBody, MessageId, MessageProperties, ProducerMessage, Publish,
 };
-use scenarios::format::{
-    ConfiguredProtocol, Fields, LinkGuarantee, MarkInfo, Overrides, RegistryEntry, Sources, read,
-};
+use scenarios::format::{Overrides, Sources, read};
 use sim_core::kernel::prelude::*;
-use sim_core::kernel::property::{Metric, PropertyInfo};
-use sim_core::kernel::settings::Settings;
 use sim_core::kernel::test_harness::TestHarness;
 
 /// The duration of the operation `W`.
 const TICK: SimDuration = SimDuration::from_secs(2);
 const BROKER: NodeId = NodeId(0);
 
-/// A registry entry that keeps the settings that it parses, and otherwise delegates to a built-in entry.
-struct SettingsCapture<S>(&'static dyn RegistryEntry, Mutex<Option<S>>);
-
-impl<S: ProtocolSpec + Send> RegistryEntry for SettingsCapture<S> {
-    fn info(&self) -> &ProtocolInfo {
-        self.0.info()
-    }
-
-    fn required_links(&self) -> LinkGuarantee {
-        self.0.required_links()
-    }
-
-    fn properties(&self) -> Vec<PropertyInfo> {
-        self.0.properties()
-    }
-
-    fn metrics(&self) -> Vec<Metric> {
-        self.0.metrics()
-    }
-
-    fn marks(&self) -> &'static [MarkInfo] {
-        self.0.marks()
-    }
-
-    fn read(&self, args: &mut Fields<'_>) -> Box<dyn ConfiguredProtocol> {
-        *self.1.lock().expect("the lock should not be poisoned") =
-            Some(<S as Settings>::read(args));
-        self.0.read(args)
-    }
-}
-
 /// Parses protocol settings as in a scenario file.
 fn parse_settings<S: ProtocolSpec + Send>(protocol: &str) -> S {
-    let mut entries = builtin::builtin_registry().entries().iter();
-    let entry = entries.find(|entry| entry.info().name == S::INFO.name);
-    let capture = SettingsCapture(
-        *entry.expect("the protocol should be built in"),
-        Mutex::new(None),
-    );
-    let capture = Box::leak(Box::new(capture));
     let mut sources = Sources::new();
     let file = sources.add(
         "",
         format!("Scenario(name: \"replay\", nodes: 10, protocol: {protocol})"),
     );
-    let parsed = read(&sources, file, &Overrides::default(), &[capture]);
-    assert!(
-        parsed.scenario.is_some(),
-        "{protocol}: {:?}",
-        parsed.diagnostics
-    );
-    let settings = capture
-        .1
-        .lock()
-        .expect("the lock should not be poisoned")
-        .take();
-    settings.expect("the settings should have been parsed")
+    let registry = builtin::builtin_registry().entries();
+    let parsed = read(&sources, file, &Overrides::default(), registry);
+    let settings = parsed
+        .scenario
+        .and_then(|it| it.protocol.settings().cloned());
+    settings.unwrap_or_else(|| panic!("{protocol}: {:?}", parsed.diagnostics))
 }
 
 /// A model that executes recorded operations.

@@ -5,7 +5,7 @@ use protocols::link::AssumedLink;
 use protocols::multicast::property::{Guarantees, checker};
 use protocols::multicast::{
     AuthenticatedEcho, ByzantineReliable, Deliver, DoubleEcho, DoubleEchoBug, Multicast,
-    MulticastPort, Quorums, SignedEcho,
+    MulticastPort, SignedEcho,
 };
 use protocols::signature::{SignatureKeys, SignatureScheme};
 use sim_core::kernel::prelude::*;
@@ -13,6 +13,7 @@ use sim_core::kernel::property::CheckResult;
 use sim_core::kernel::random::Delay;
 use sim_core::kernel::text::Text;
 use sim_core::sim::{Action, Fault, FaultDuration, Setup, Sim, SimOutcome, Trigger};
+use spec::byzantine::Quorums;
 
 /// Seeds that each test runs.
 const SEEDS: std::ops::Range<u64> = 0..200;

@@ -36,7 +36,7 @@ const EXCLUSION: (&str, &str) = (
 
 /// One configuration of a protocol.
 struct ProtocolVariant {
-    entry: &'static dyn RegistryEntry,
+    entry: &'static RegistryEntry,
     cost: &'static MessageCost,
 }
 
@@ -44,8 +44,8 @@ struct ProtocolVariant {
 fn protocol_variants() -> Vec<ProtocolVariant> {
     let mut variants = Vec::new();
     for entry in builtin_registry().entries() {
-        if let MessageComplexity::Exact(costs) = entry.info().messages {
-            let entry = *entry;
+        if let MessageComplexity::Exact(costs) = entry.info.messages {
+            let entry = entry;
             variants.extend(costs.iter().map(|cost| ProtocolVariant { entry, cost }));
         }
     }
@@ -54,7 +54,7 @@ fn protocol_variants() -> Vec<ProtocolVariant> {
 
 impl ProtocolVariant {
     fn protocol_text(&self) -> String {
-        let name = self.entry.info().name;
+        let name = self.entry.info.name;
         match self.cost.arguments {
             "" => name.to_owned(),
             variant => format!("{name}({variant})"),
@@ -63,7 +63,7 @@ impl ProtocolVariant {
 
     /// Returns whether the protocol guarantees delivery. Gossip reaches all nodes only with some probability.
     fn guarantees_delivery(&self) -> bool {
-        let properties = self.entry.properties();
+        let properties = self.entry.properties.clone();
         !properties.iter().any(|info| info.number.starts_with("PB"))
     }
 
@@ -71,22 +71,20 @@ impl ProtocolVariant {
     /// initiator is not node 0, which has a special role in some protocols.
     fn scenario(&self, n: u64, seed: u64) -> Scenario {
         let delay = DELAYS[usize::try_from(seed % 6).expect("the index should fit in a usize")];
-        let links = match self.entry.required_links() {
+        let links = match self.entry.required_links {
             LinkGuarantee::FairLoss => "FairLoss".to_owned(),
             guarantee => format!("Assumed({})", guarantee.name()),
         };
-        let (request, assertions) = match self.entry.properties()[0].number {
+        let (request, assertions) = match self.entry.properties.clone()[0].number {
             "UC1" => CONSENSUS,
             "ME1" => EXCLUSION,
-            _ if self.entry.info().name == "ChandyLamport" => {
+            _ if self.entry.info.name == "ChandyLamport" => {
                 ("Snapshot", r#""always conservation""#)
             }
-            _ if self.entry.info().name == "Crdt" => {
+            _ if self.entry.info.name == "Crdt" => {
                 ("Increment(1)", r#""eventually convergence within 4s""#)
             }
-            _ if self.entry.info().name == "Cristian" => {
-                ("Synchronize", r#""always bounded_error""#)
-            }
+            _ if self.entry.info.name == "Cristian" => ("Synchronize", r#""always bounded_error""#),
             _ => MULTICAST,
         };
         let text = format!(

@@ -182,7 +182,7 @@ fn one_trace_per_protocol() {
         by_protocol.entry(protocol).or_default().push(tested);
     }
     for entry in builtin_registry().entries() {
-        let protocol = entry.info().name;
+        let protocol = entry.info.name;
         let candidates = by_protocol.remove(protocol).unwrap_or_default();
         let shortest = candidates.into_iter().min_by_key(|tested| {
             let metrics = &tested.run.metrics;

@@ -80,7 +80,10 @@ fn crates_depend_only_on_lower_layers() {
         ("protocols", &["sim-core", "spec"]),
         ("sim-core/stats", &["sim-core"]),
         ("scenarios", &["sim-core", "spec", "stats"]),
-        ("protocols/builtin", &["protocols", "scenarios"]),
+        (
+            "protocols/builtin",
+            &["protocols", "scenarios", "external", "sim-core", "spec"],
+        ),
         ("udp", &["sim-core", "spec"]),
         ("udp/cluster", &["sim-core", "spec", "scenarios", "udp"]),
         ("viz", &["sim-core", "stats"]),

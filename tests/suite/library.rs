@@ -76,7 +76,7 @@ in_both_tiers!(the_resolved_scenario_gives_the_same_run, 500, u64::MAX);
 #[test]
 fn every_sent_message_kind_is_declared() {
     for tested in run_prefixes() {
-        let declared = tested.scenario.protocol.message_kinds();
+        let declared = tested.scenario.protocol.entry.message_kinds();
         let declared = declared.unwrap_or_else(|| panic!("{}", tested.scenario.name));
         for (kind, _) in tested.run.metrics.counters.kinds.iter() {
             assert!(

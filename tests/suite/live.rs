@@ -101,7 +101,7 @@ fn differences(
     for tested in library_runs(max_events) {
         let (title, scenario, simulated) = (&tested.scenario.name, &tested.scenario, &tested.run);
         let limitations = real_time_limitations(scenario, is_split);
-        let invariants = scenario.protocol.invariants();
+        let invariants = scenario.protocol.entry.invariants.clone();
         // Ignore limitations that concern real links or state invariants.
         let is_irrelevant = |limitations: &String| {
             limitations.starts_with("links") || limitations.ends_with(UNOBSERVABLE_INVARIANT)

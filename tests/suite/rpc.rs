@@ -1,6 +1,7 @@
 //! RPC tests: one mutant per property, a crash after each server effect, swarm testing on unreliable networks, and
 //! bounded memory.
 
+use spec::linearizability::SequentialSpec;
 use std::fmt::Write as _;
 
 use builtin::builtin_registry;
@@ -8,7 +9,7 @@ use protocols::rpc::property::{ASSERTABLE, checker};
 use protocols::rpc::{
     Backoff, Call, CallEvent, CallOutcome, CallPolicy, Capacity, Client, Combined, Counter,
     CounterReply, CounterRequest, DedupRetention, EffectNumber, Executed, FencedRegister,
-    FencedReply, FencedRequest, LateRetry, Rpc, Server, Service, Storage,
+    FencedReply, FencedRequest, LateRetry, Rpc, Server, Storage,
 };
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
@@ -19,8 +20,8 @@ use sim_core::kernel::property::CheckResult;
 use sim_core::kernel::random::Delay;
 use sim_core::sim::{Interarrival, Job, Loss, Repeat, Setup, Sim};
 
-type Services = Combined<Counter, FencedRegister>;
-type Process = Either<Client<Services, FairLoss>, Server<Services, FairLoss>>;
+type ExampleServices = Combined<Counter, FencedRegister>;
+type Process = Either<Client<ExampleServices, FairLoss>, Server<ExampleServices, FairLoss>>;
 
 const SERVER: NodeId = NodeId(0);
 
@@ -77,7 +78,7 @@ enum Bug {
 struct Mutant {
     bug: Bug,
     request_count: u32,
-    delayed_outcomes: Vec<Ind<Rpc<Services>>>,
+    delayed_outcomes: Vec<Ind<Rpc<ExampleServices>>>,
 }
 
 #[derive(
@@ -91,18 +92,22 @@ impl std::fmt::Display for Delayed {
     }
 }
 
-fn is_add_two(request: &<Services as Service>::Request) -> bool {
+fn is_add_two(request: &<ExampleServices as SequentialSpec>::Request) -> bool {
     *request == Either::Left(CounterRequest::Add(2))
 }
 
-fn decrement_value(reply: <Services as Service>::Reply) -> <Services as Service>::Reply {
+fn decrement_value(
+    reply: <ExampleServices as SequentialSpec>::Reply,
+) -> <ExampleServices as SequentialSpec>::Reply {
     match reply {
         Either::Left(CounterReply::Value(value)) => Either::Left(CounterReply::Value(value - 1)),
         other => other,
     }
 }
 
-fn accept_stale_write(reply: <Services as Service>::Reply) -> <Services as Service>::Reply {
+fn accept_stale_write(
+    reply: <ExampleServices as SequentialSpec>::Reply,
+) -> <ExampleServices as SequentialSpec>::Reply {
     match reply {
         Either::Right(FencedReply::StaleToken(_)) => Either::Right(FencedReply::Written),
         other => other,
@@ -111,7 +116,11 @@ fn accept_stale_write(reply: <Services as Service>::Reply) -> <Services as Servi
 
 impl Mutant {
     /// Forwards an indication to the layer above, after applying the bug.
-    fn on_indication(&mut self, indication: Ind<Rpc<Services>>, fx: &mut impl Effects<Self>) {
+    fn on_indication(
+        &mut self,
+        indication: Ind<Rpc<ExampleServices>>,
+        fx: &mut impl Effects<Self>,
+    ) {
         match (self.bug, indication) {
             (Bug::AppliesTwice, Either::Right(executed)) => {
                 let number = executed.effect.map(u64::from);
@@ -192,8 +201,8 @@ impl Mutant {
 }
 
 impl Protocol for Mutant {
-    type Offers = Rpc<Services>;
-    type Needs = Rpc<Services>;
+    type Offers = Rpc<ExampleServices>;
+    type Needs = Rpc<ExampleServices>;
     type Timer = Either<Delayed, Never>;
     type Disk = ();
 
@@ -227,7 +236,7 @@ fn violated_properties(bug: Bug) -> Vec<&'static str> {
             request_count: 0,
             delayed_outcomes: Vec::new(),
         };
-        mutant.over(process(node, &policy))
+        mutant.over(process(node, &policy).offering())
     });
     let add = |amount| Either::Left(CounterRequest::Add(amount));
     let lease = FencedRequest::Guarded {
@@ -260,8 +269,8 @@ fn violated_properties(bug: Bug) -> Vec<&'static str> {
         );
     }
     for info in ASSERTABLE {
-        let property =
-            checker::<Services>(info.name, 3).expect("every RPC property should have a checker");
+        let property = checker::<ExampleServices>(info.name, 3)
+            .expect("every RPC property should have a checker");
         sim.watch(property, SimDuration::from_secs(1));
     }
     let verdicts = sim.run().verdicts;
@@ -498,7 +507,9 @@ fn check_bounded_memory(calls: u64) {
         backoff: Backoff::exponential(millisecond, millisecond),
         ..CallPolicy::retrying(millisecond, 1_000)
     };
-    let mut sim: Sim<'_, Process> = Sim::new(setup, |node| process(node, &policy));
+    let mut sim = Sim::new(setup, |node| {
+        process(node, &policy).offering::<Rpc<ExampleServices>>()
+    });
     sim.add_job(Job {
         at: SimDuration::ZERO,
         repeat: Some(Repeat {
@@ -511,7 +522,7 @@ fn check_bounded_memory(calls: u64) {
         request: Either::Left(Call(Either::Left(CounterRequest::Add(1)))),
         nth_request: |request, _| request.clone(),
     });
-    let exactly_once = checker::<Services>("exactly_once_effect", 5)
+    let exactly_once = checker::<ExampleServices>("exactly_once_effect", 5)
         .expect("exactly_once_effect should have a checker");
     sim.watch(exactly_once, SimDuration::from_secs(60));
     let outcome = sim.run();
@@ -522,7 +533,7 @@ fn check_bounded_memory(calls: u64) {
     );
     assert_eq!(outcome.counters.requests, calls);
     for node in (0..5).map(NodeId) {
-        match sim.node(node) {
+        match &sim.node(node).0 {
             Either::Left(client) => assert_eq!(client.in_flight(), 0),
             Either::Right(server) => {
                 let (in_flight, retained_replies) =

@@ -81,6 +81,7 @@ macro_rules! buggy {
                 messages: MessageComplexity::Approximate("?"),
                 source: "",
                 layers: &["Buggy"],
+                ..ProtocolInfo::DEFAULT
             };
             type Port = MulticastPort<Text, BestEffort>;
             type Message = Text;

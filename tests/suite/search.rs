@@ -10,7 +10,7 @@ use scenarios::search::{Chaos, Failure, FaultFamily, ScenarioLoader, Search, Sea
 
 pub fn scenario_loader<'s>(
     sources: &'s Sources,
-    registry: &'s [&'s dyn RegistryEntry],
+    registry: &'s [RegistryEntry],
 ) -> ScenarioLoader<'s> {
     ScenarioLoader {
         sources,

@@ -30,12 +30,19 @@ const METRICS: &[Metric] = &[Metric::durations(
     "time from a ticket request to the response",
 )];
 
+/// The values of `do` in a workload.
+#[derive(Settings)]
+pub enum Operation {
+    /// Request a ticket.
+    Take,
+}
+
 /// The port's workload operations, properties and metrics.
 impl PortSpec for Tickets {
-    const OPERATIONS: &'static [&'static str] = &["Take"];
+    type Operation = Operation;
 
-    fn read(operation: &mut Fields<'_>) -> Option<Take> {
-        (operation.name() == "Take").then_some(Take)
+    fn request(Operation::Take: Operation) -> Take {
+        Take
     }
 
     fn properties() -> Vec<PropertySpec<Self>> {
@@ -248,6 +255,7 @@ impl ProtocolSpec for TicketDispenser {
         messages: MessageComplexity::Approximate("2 per ticket"),
         source: "",
         layers: &["TicketNode"],
+        ..ProtocolInfo::DEFAULT
     };
     type Port = Tickets;
     type Message = Message;

@@ -10,22 +10,6 @@ mod ports;
 mod process;
 mod program;
 
-use scenarios::registry::Registry;
-use sim_core::kernel::text::Text;
-use spec::consensus::{self, Consensus};
-use spec::multicast::{self, MulticastPort};
-use spec::register::{Atomic, Register};
-
+pub use message::parse_node;
 pub use ports::{External, JsonPort};
 pub use process::Mode;
-
-/// Returns the protocols whose nodes are external programs.
-#[must_use]
-#[inline(never)] // Inlining would recompile the protocols in every calling crate.
-pub fn registry() -> Registry {
-    Registry::new()
-        .with::<maelstrom::MaelstromSettings>()
-        .with::<External<MulticastPort<Text, multicast::Reliable>>>()
-        .with::<External<Consensus<Text, consensus::Uniform>>>()
-        .with::<External<Register<Text, Atomic>>>()
-}

@@ -1,101 +1,34 @@
-//! Runs a program as an implementation of one of the standard ports.
+//! Runs a program as an implementation of a port.
 
 use std::marker::PhantomData;
 
 use adapter::{Context, Packet, StateMachine, host};
-use serde_json::{Value, json};
+use serde_json::Value;
 use sim_core::kernel::prelude::*;
-use sim_core::kernel::protocol_spec::ExternalProgram;
 use sim_core::kernel::settings::Settings;
 use sim_core::kernel::summary::summary;
-use sim_core::kernel::text::Text;
-use spec::consensus::{self, Consensus, Decide, Propose};
-use spec::multicast::{self, Deliver, Multicast, MulticastPort};
-use spec::register::{Atomic, Register, RegisterOperation, Reply};
 
-use crate::message::{Message, parse_node};
+use crate::message::Message;
 use crate::program::{Program, ProgramSettings};
 
 /// The name of the client that sends requests and receives indications.
 const CLIENT: &str = "c0";
 
-/// A port whose requests and indications a program exchanges with its client as JSON objects.
-pub trait JsonPort: Port<Request: Send, Indication: Send> {
+/// The JSON objects in which a program exchanges a port's requests and indications with its client.
+pub trait JsonPort: Clone + std::fmt::Debug + 'static {
+    /// The port that the program offers.
+    type Port: Port<Request: Send, Indication: Send>;
+
     /// The protocol's name in scenarios, and its description.
     const INFO: ProtocolInfo;
     /// The valid indications, for error messages.
     const INDICATIONS: &'static str;
 
     /// Returns the body of the message that carries a request.
-    fn encode(request: Self::Request) -> Value;
+    fn encode(request: Req<Self::Port>) -> Value;
 
     /// Parses the body of a message to the client. Returns `None` if it is not a valid indication.
-    fn decode(body: &Value) -> Option<Self::Indication>;
-}
-
-fn text(value: &Value) -> Option<Text> {
-    value.as_str().map(Text::from)
-}
-
-impl JsonPort for MulticastPort<Text, multicast::Reliable> {
-    const INFO: ProtocolInfo = ProtocolInfo::new(
-        "ExternalMulticast",
-        "reliable multicast by an external program",
-    );
-    const INDICATIONS: &'static str = r#"{"type": "deliver", "origin": "n0", "payload": STRING}"#;
-
-    fn encode(Multicast(payload): Multicast<Text>) -> Value {
-        json!({"type": "multicast", "payload": payload.as_str()})
-    }
-
-    fn decode(body: &Value) -> Option<Deliver<Text>> {
-        let origin = parse_node(body["origin"].as_str()?, u32::MAX)?;
-        let payload = text(&body["payload"])?;
-        (body["type"] == "deliver").then_some(Deliver { origin, payload })
-    }
-}
-
-impl JsonPort for Consensus<Text, consensus::Uniform> {
-    const INFO: ProtocolInfo = ProtocolInfo::new(
-        "ExternalConsensus",
-        "uniform consensus by an external program",
-    );
-    const INDICATIONS: &'static str = r#"{"type": "decide", "value": STRING}"#;
-
-    fn encode(Propose(value): Propose<Text>) -> Value {
-        json!({"type": "propose", "value": value.as_str()})
-    }
-
-    fn decode(body: &Value) -> Option<Decide<Text>> {
-        text(&body["value"])
-            .filter(|_| body["type"] == "decide")
-            .map(Decide)
-    }
-}
-
-impl JsonPort for Register<Text, Atomic> {
-    const INFO: ProtocolInfo = ProtocolInfo::new(
-        "ExternalRegister",
-        "an atomic register by an external program",
-    );
-    const INDICATIONS: &'static str =
-        r#"{"type": "write_ok", "value": STRING} or {"type": "read_ok", "value": STRING or null}"#;
-
-    fn encode(request: RegisterOperation<Text>) -> Value {
-        match request {
-            RegisterOperation::Write(value) => json!({"type": "write", "value": value.as_str()}),
-            RegisterOperation::Read => json!({"type": "read"}),
-        }
-    }
-
-    fn decode(body: &Value) -> Option<Reply<Text>> {
-        match (body["type"].as_str()?, body.get("value")?) {
-            ("write_ok", value) => text(value).map(Reply::Wrote),
-            ("read_ok", Value::Null) => Some(Reply::Value(Vec::new())),
-            ("read_ok", value) => Some(Reply::Value(vec![text(value)?])),
-            _ => None,
-        }
-    }
+    fn decode(body: &Value) -> Option<Ind<Self::Port>>;
 }
 
 /// A protocol whose nodes are external programs that offer the port `P`.
@@ -111,21 +44,23 @@ impl<P> Settings for External<P> {
 }
 
 impl<P: JsonPort> ProtocolSpec for External<P> {
-    const INFO: ProtocolInfo = P::INFO;
-    const TEMPLATE: Template = Template {
-        parameters: r#"program: "python3", args: ["node.py"], mode: Library"#,
-        ..Template::LONG_DEADLINE
+    const INFO: ProtocolInfo = ProtocolInfo {
+        template: Template {
+            parameters: r#"program: "python3", args: ["node.py"], mode: Library"#,
+            ..Template::LONG_DEADLINE
+        },
+        ..P::INFO
     };
-    type Port = P;
+    type Port = P::Port;
     type Message = Packet<PortNode<P>>;
     type Links = FairLoss;
 
-    fn fault_tolerance(&self, nodes: u32) -> Option<FaultTolerance> {
-        Some(FaultTolerance::majority(nodes))
+    fn fault_assumptions(&self, nodes: u32) -> FaultAssumptions {
+        FaultTolerance::majority(nodes).into()
     }
 
-    fn external_program(&self) -> Option<ExternalProgram> {
-        Some(self.0.describe())
+    fn hosting(&self) -> Hosting {
+        Hosting::external(self.0.describe())
     }
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {
@@ -149,7 +84,7 @@ impl<P: JsonPort> StateMachine for PortNode<P> {
         self.0.on_message(&message);
     }
 
-    fn on_request(&mut self, request: P::Request, _: &Context<Self>) {
+    fn on_request(&mut self, request: Req<P::Port>, _: &Context<Self>) {
         self.0.deliver(CLIENT, &P::encode(request));
     }
 

@@ -121,8 +121,8 @@ fn format_scenarios(registry: &Registry) -> String {
 fn format_marks(registry: &Registry, layout: TableLayout) -> String {
     let mut rows: Vec<[String; 3]> = Vec::new();
     for entry in registry.entries() {
-        let protocol_name = entry.info().name;
-        for mark in entry.marks() {
+        let protocol_name = entry.info.name;
+        for mark in entry.marks {
             let is_same_mark =
                 |row: &&mut [String; 3]| row[0] == mark.name && row[2] == mark.description;
             match rows.iter_mut().find(is_same_mark) {
@@ -153,11 +153,11 @@ fn format_export_formats(layout: TableLayout) -> String {
 
 fn format_protocols(registry: &Registry, reference: &Reference, layout: TableLayout) -> String {
     let rows = registry.entries().iter().map(|entry| {
-        let info = entry.info();
+        let info = entry.info;
         let row = [
             info.name,
             info.description,
-            entry.required_links().name(),
+            entry.required_links.name(),
             &info.messages.to_string(),
             info.source,
         ];
@@ -180,7 +180,7 @@ fn format_protocols(registry: &Registry, reference: &Reference, layout: TableLay
     let mut text = layout.render(header, rows);
     for entry in registry.entries() {
         text.push('\n');
-        text.push_str(&describe_protocol(*entry, reference));
+        text.push_str(&describe_protocol(entry, reference));
     }
     text
 }

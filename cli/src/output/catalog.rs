@@ -10,8 +10,8 @@ use sim_core::kernel::property::{PropertyInfo, PropertyKind};
 use crate::output::reference::Reference;
 
 /// Describes one protocol: its layers, operations, marks and parameters.
-pub fn describe_protocol(entry: &dyn RegistryEntry, reference: &Reference) -> String {
-    let info = entry.info();
+pub fn describe_protocol(entry: &RegistryEntry, reference: &Reference) -> String {
+    let info = entry.info;
     let path = format!("scenario.protocol.{}", info.name);
     let signature = reference.signature("scenario.protocol", info.name);
     let operations_path = format!("{path}.do");
@@ -23,7 +23,7 @@ pub fn describe_protocol(entry: &dyn RegistryEntry, reference: &Reference) -> St
         .map(|operation| reference.signature(&operations_path, operation))
         .collect();
     let marks: String = entry
-        .marks()
+        .marks
         .iter()
         .map(|mark| format!("  marks      {}: {}\n", mark.name, mark.description))
         .collect();
@@ -38,7 +38,7 @@ pub fn describe_protocol(entry: &dyn RegistryEntry, reference: &Reference) -> St
     format!(
         "{signature}: {}{source}\n{layers}  faults     {}\n  operations {}\n{marks}{}",
         info.description,
-        entry.fault_model().name(),
+        entry.info.fault_model.name(),
         operations.join(", "),
         reference.format_arguments(&path),
     )
@@ -68,7 +68,7 @@ impl PropertyListing {
 pub fn property_listings(registry: &Registry) -> Vec<PropertyListing> {
     let mut listings: BTreeMap<(&str, &str), PropertyListing> = BTreeMap::new();
     for entry in registry.entries() {
-        let mut properties = entry.properties();
+        let mut properties = entry.properties.clone();
         if properties
             .iter()
             .all(|info| info.name != confidentiality::INFO.name)
@@ -86,7 +86,7 @@ pub fn property_listings(registry: &Registry) -> Vec<PropertyListing> {
             if !info.number.is_empty() && !property.labels.contains(&info.number) {
                 property.labels.push(info.number);
             }
-            property.protocols.push(entry.info().name);
+            property.protocols.push(entry.info.name);
         }
     }
     listings.into_values().collect()

@@ -52,7 +52,7 @@ impl Reference {
     /// Builds the index from the declarations of a registry.
     pub fn new(registry: &Registry) -> Reference {
         let entries = registry.entries();
-        let info = entries.iter().map(|entry| entry.info());
+        let info = entries.iter().map(|entry| entry.info);
         Reference {
             docs: merge_docs(describe(entries)),
             protocols: info.map(|info| (info.name, info.description)).collect(),

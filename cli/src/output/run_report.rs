@@ -166,7 +166,7 @@ impl RunReport<'_> {
         self.write_header(text, out)?;
         if let Some(panicked) = &self.run.panicked {
             let (at, event) = (panicked.at.at.rounded(), panicked.at.event);
-            let subject = match self.scenario.protocol.external_program() {
+            let subject = match self.scenario.protocol.hosting.program.as_ref() {
                 Some(_) => "the program failed",
                 None => "the protocol panicked",
             };
@@ -437,7 +437,7 @@ impl RunReport<'_> {
             };
             phrases.push(format!("{n}{total_suffix} {label_text}"));
         }
-        let is_reproducible = self.scenario.protocol.is_reproducible();
+        let is_reproducible = self.scenario.protocol.hosting.is_reproducible();
         let ran_twice = if self.ran_twice && is_reproducible {
             ", identical in both runs"
         } else {

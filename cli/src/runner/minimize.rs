@@ -45,7 +45,7 @@ pub fn minimize(
     with_progress(&|progress| progress.set_message(message));
     let has_program = scenarios
         .iter()
-        .any(|(it, _)| it.protocol.external_program().is_some());
+        .any(|(it, _)| it.protocol.hosting.program.is_some());
     let program_deadline = has_program.then(|| Instant::now() + PROGRAM_SHRINK_TIME);
     let deadline = deadline.or(program_deadline);
     let minimized = shrink_to_smallest(loader, scenarios, MAX_SHRINK_RUNS, jobs, &|| {

@@ -70,6 +70,7 @@ impl ProtocolSpec for Protocol0 {
         messages: MessageComplexity::Approximate("n*(n-1)"),
         source: "",
         layers: &["Process"],
+        ..ProtocolInfo::DEFAULT
     };
     type Port = MulticastPort<Text, Reliable>;
     type Message = Message;

@@ -97,7 +97,7 @@ fn service_graph_shows_load_and_errors_within_a_window() {
         faults: [Crash(node: "db", at: "1s")], expect: ["calls > 0"], stop: (at: "2s", when: Never))"#;
     fs::write(dir.join("shop.ron"), scenario).expect("writing the file should succeed");
     run_successfully(dir, &["run", "shop.ron"]);
-    let plot = |options: &[&'static str]| [&["plot", "latest", "--services"], options].concat();
+    let plot = |options: &[&'static str]| [&["plot", "latest", "--graph"], options].concat();
     for (window, name, errors) in [
         (&[][..], "whole.svg", "50% errors"),
         (&["--until", "1s"], "before.svg", "0% errors"),
@@ -116,7 +116,7 @@ fn service_graph_shows_load_and_errors_within_a_window() {
     assert!(error.contains("must be earlier"), "{error}");
     run_successfully(dir, &["run", &library_path("multicast/eager.ron")]);
     let error = expect_usage_error(dir, &plot(&[]));
-    assert!(error.contains("a scenario with `services`"), "{error}");
+    assert!(error.contains("consists of components"), "{error}");
 }
 
 /// The report links each point to its runs, even if the shards ran in separate directories and were merged afterward.
@@ -329,7 +329,7 @@ fn guide_images_match_their_commands() {
     let over_time = ["--over-time", "success_ratio", "-o", "brown-out.svg"];
     run_successfully(dir, &[&["plot", "latest"], &over_time[..]].concat());
     run_successfully(dir, &["run", "-q", &library_path("services/checkout.ron")]);
-    let graph = "plot latest --services --from 11s --until 15s -o checkout.svg";
+    let graph = "plot latest --graph --from 11s --until 15s -o checkout.svg";
     run_successfully(dir, &graph.split(' ').collect::<Vec<_>>());
     let mut images = vec![
         "brown-out",

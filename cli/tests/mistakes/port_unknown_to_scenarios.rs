@@ -24,7 +24,7 @@ impl Protocol for Process {
 struct Dispenser;
 
 impl ProtocolSpec for Dispenser {
-    const INFO: ProtocolInfo = ProtocolInfo { name: "Dispenser", description: "", messages: MessageComplexity::Approximate(""), source: "", layers: &[] };
+    const INFO: ProtocolInfo = ProtocolInfo { name: "Dispenser", description: "", messages: MessageComplexity::Approximate(""), source: "", layers: &[], ..ProtocolInfo::DEFAULT };
     type Port = Tickets;
     type Message = Text;
     type Links = Reliable;

@@ -81,8 +81,10 @@ impl Foca {
 }
 
 impl ProtocolSpec for Foca {
-    const INFO: ProtocolInfo = ProtocolInfo::new("Foca", "SWIM membership from foca 2.0");
-    const WARNING_MARKS: &[&str] = &["renewed_identity"];
+    const INFO: ProtocolInfo = ProtocolInfo {
+        warning_marks: &["renewed_identity"],
+        ..ProtocolInfo::new("Foca", "SWIM membership from foca 2.0")
+    };
     type Port = Detector<EventuallyAccurate>;
     type Message = Packet<Node>;
     type Links = FairLoss;

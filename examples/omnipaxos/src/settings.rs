@@ -101,29 +101,30 @@ impl OmniPaxos {
 }
 
 impl ProtocolSpec for OmniPaxos {
-    const INFO: ProtocolInfo = ProtocolInfo::new("OmniPaxos", "Omni-Paxos from omnipaxos 0.2");
-    const WARNING_MARKS: &[&str] = &[
+    const INFO: ProtocolInfo = ProtocolInfo {
+        fault_model: FaultModel::CrashRecovery,
+        warning_marks: &[
         "delta_snapshot",
         "sync_after_stop_sign",
         "promise_above_leader",
-    ];
-    const FAULT_MODEL: FaultModel = FaultModel::CrashRecovery;
+    ],
+        ..ProtocolInfo::new("OmniPaxos", "Omni-Paxos from omnipaxos 0.2")
+    };
     type Port = ReplicatedLog<Text>;
     type Message = Packet<Node>;
     type Links = FairLoss;
 
-    fn fault_tolerance(&self, nodes: u32) -> Option<FaultTolerance> {
+    fn fault_assumptions(&self, nodes: u32) -> FaultAssumptions {
         let mut tolerance = FaultTolerance::majority(self.initial_members(nodes));
         if self.flexible_quorum && tolerance.max_faulty > 1 {
             (tolerance.max_faulty, tolerance.rule) = (1, "a read quorum of n - 1");
         }
-        Some(tolerance)
+tolerance.into()
     }
 
     /// Excludes the nodes that scenarios add or remove, because only members can propose commands.
-    fn accepts_requests(&self, node: NodeId) -> bool {
-        self.members
-            .is_none_or(|count| (1..count).contains(&node.0))
+    fn roles(&self) -> Roles {
+        match self.members { Some(count) => Roles::new("client").with("server", 0..1).with("server", count..u32::MAX), None => Roles::default() }
     }
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {

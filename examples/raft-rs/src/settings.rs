@@ -93,21 +93,26 @@ impl RaftRs {
 }
 
 impl ProtocolSpec for RaftRs {
-    const INFO: ProtocolInfo = ProtocolInfo::new("RaftRs", "Raft from raft-rs 0.7");
-    const INTERPOSER: Option<&dyn Interposer> = Some(&LibcInterposer);
-    const WARNING_MARKS: &[&str] = &["leader_removed", "gap_in_append"];
-    const FAULT_MODEL: FaultModel = FaultModel::CrashRecovery;
+    const INFO: ProtocolInfo = ProtocolInfo {
+        fault_model: FaultModel::CrashRecovery,
+        warning_marks: &["leader_removed", "gap_in_append"],
+        ..ProtocolInfo::new("RaftRs", "Raft from raft-rs 0.7")
+    };
     type Port = ReplicatedLog<Text>;
     type Message = Packet<Node>;
     type Links = FairLoss;
 
-    fn fault_tolerance(&self, nodes: u32) -> Option<FaultTolerance> {
-        Some(FaultTolerance::majority(self.voters.unwrap_or(nodes)))
-    }
-
     /// Adds no random requests if some nodes are not voters, because their proposals are dropped.
     fn sample_operations(&self, _: &[LogRequest<Text>]) -> Option<&'static [Variation]> {
         self.voters.map(|_| &[][..])
+    }
+
+    fn fault_assumptions(&self, nodes: u32) -> FaultAssumptions {
+        FaultTolerance::majority(self.voters.unwrap_or(nodes)).into()
+    }
+
+    fn hosting(&self) -> Hosting {
+        Hosting::interposed(&LibcInterposer)
     }
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {

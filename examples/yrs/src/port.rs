@@ -18,6 +18,7 @@ impl Port for Editor {
 }
 
 #[payload(Copy)]
+#[derive(Settings)]
 pub enum Request {
     /// Inserts a new word at a random position.
     Insert,
@@ -41,24 +42,15 @@ pub enum Indication {
 }
 
 impl PortSpec for Editor {
-    const OPERATIONS: &[&str] = &["Insert", "Delete", "Compact"];
-    const SAMPLE_OPERATIONS: &[Variation] = &[Variation::of(Self::OPERATIONS)];
-    const CROSS_NODE_PROPERTIES: &[&str] = &["consistent_order", "convergence", "no_lost_edit"];
+type Operation = Request;
 
-    fn read(operation: &mut Fields<'_>) -> Option<Request> {
-        match operation.name() {
-            "Insert" => Some(Request::Insert),
-            "Delete" => Some(Request::Delete),
-            "Compact" => Some(Request::Compact),
-            _ => None,
-        }
-    }
+    const SAMPLE_OPERATIONS: &[Variation] = &[Variation::of(&["Insert", "Delete", "Compact"])];
+
+fn request(operation: Request) -> Request { operation }
 
     fn properties() -> Vec<PropertySpec<Self>> {
         vec![
-            PropertySpec::safety(
-                "consistent_order",
-                "All documents follow one total order of words, and none has a word twice.",
+            PropertySpec::new(PropertyInfo::new("consistent_order", PropertyKind::Safety, "All documents follow one total order of words, and none has a word twice.").cross_node(),
                 |_| consistent_order(),
             ),
             PropertySpec::safety(
@@ -66,14 +58,10 @@ impl PortSpec for Editor {
                 "A node's document reflects the edits that it acknowledged, even after a restart.",
                 |_| read_your_writes(),
             ),
-            PropertySpec::liveness(
-                "convergence",
-                "After the last edit, all correct nodes eventually have the same document.",
+            PropertySpec::new(PropertyInfo::new("convergence", PropertyKind::Liveness, "After the last edit, all correct nodes eventually have the same document.").cross_node(),
                 |_| eventually_none(History::divergence),
             ),
-            PropertySpec::liveness(
-                "no_lost_edit",
-                "Every edit that a correct node acknowledged eventually reaches all correct nodes.",
+            PropertySpec::new(PropertyInfo::new("no_lost_edit", PropertyKind::Liveness, "Every edit that a correct node acknowledged eventually reaches all correct nodes.").cross_node(),
                 |_| eventually_none(History::lost_edit),
             ),
         ]

@@ -58,12 +58,17 @@ impl Yrs {
 }
 
 impl ProtocolSpec for Yrs {
-    const INFO: ProtocolInfo = ProtocolInfo::new("Yrs", "a replicated text from yrs 0.28");
-    const INTERPOSER: Option<&dyn Interposer> = Some(&LibcInterposer);
-    const WARNING_MARKS: &[&str] = &["gap"];
+    const INFO: ProtocolInfo = ProtocolInfo {
+        warning_marks: &["gap"],
+        ..ProtocolInfo::new("Yrs", "a replicated text from yrs 0.28")
+    };
     type Port = Editor;
     type Message = Packet<Node>;
     type Links = FairLoss;
+
+    fn hosting(&self) -> Hosting {
+        Hosting::interposed(&LibcInterposer)
+    }
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {
         host::<Node>(self)

@@ -2,6 +2,10 @@
 
 #![forbid(unsafe_code)]
 
+mod json_consensus;
+mod json_multicast;
+mod json_register;
+
 use std::sync::LazyLock;
 
 use protocols::{
@@ -81,4 +85,15 @@ fn registry() -> Registry {
         .with::<multicast::EchoSettings>()
         .with::<multicast::SignedEchoSettings>()
         .with::<multicast::DoubleEchoSettings>()
+}
+
+/// Returns the protocols whose nodes are external programs.
+#[must_use]
+#[inline(never)]
+pub fn external_registry() -> Registry {
+    Registry::new()
+        .with::<external::maelstrom::MaelstromSettings>()
+        .with::<external::External<json_multicast::JsonMulticast>>()
+        .with::<external::External<json_consensus::JsonConsensus>>()
+        .with::<external::External<json_register::JsonRegister>>()
 }

@@ -22,9 +22,11 @@ pub mod detector;
 pub mod exclusion;
 pub mod group;
 pub mod lease;
+pub mod linearizability;
 pub mod link;
 pub mod messaging;
 pub mod multicast;
+pub mod peer_sampling;
 mod property_table;
 pub mod publish_subscribe;
 pub mod register;
@@ -38,3 +40,6 @@ pub mod signature;
 pub mod snapshot;
 #[cfg(test)]
 mod test_support;
+
+/// The upper bound for counts in a scenario. Larger values are assumed to be errors.
+pub const MAX_COUNT: u32 = 1_000_000;

@@ -209,6 +209,15 @@ fn hmac(key: &[u8; 32], data: &[u8]) -> [u8; 32] {
 /// Byzantine nodes never use it to forge signatures.
 pub const DEALER_SECRET: [u8; 32] = *b"a secret of the dealer, not kept";
 
+/// A signature and its signer: one entry of a quorum certificate.
+#[macros::payload]
+pub struct SignedVote {
+    /// The process that signed.
+    pub signer: NodeId,
+    /// The signature.
+    pub signature: Signature,
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -8,7 +8,9 @@ use sim_core::kernel::either::Either;
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::property::{CheckResult, Disruptions, Moment, Observation, Property, RunEnd};
 use sim_core::kernel::time::{LocalTime, SimDuration, SimTime};
-use spec::rpc::property::{Linearizability, Operation, Response, Verdict, check};
+use spec::linearizability::SequentialSpec;
+use spec::linearizability::{Operation, Response, Verdict, check};
+use spec::rpc::property::Linearizability;
 use spec::rpc::{
     CallEvent, CallOutcome, Counter, CounterReply, CounterRequest, IdempotencyKey, KeyValue,
     KeyValueReply, KeyValueRequest, Service,
@@ -67,7 +69,7 @@ impl RandomService for KeyValue {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 struct PlainRegister;
 
-impl Service for PlainRegister {
+impl SequentialSpec for PlainRegister {
     type Request = u8;
     type Reply = u8;
     type State = u8;
@@ -83,6 +85,8 @@ impl Service for PlainRegister {
         *request == 0
     }
 }
+
+impl Service for PlainRegister {}
 
 impl RandomService for PlainRegister {
     fn random_request(rng: &mut ChaCha8Rng) -> u8 {

@@ -147,27 +147,27 @@ impl ProtocolSpec for CristianSettings {
         messages: MessageComplexity::Exact(&[MessageCost::new("2", "2", "2")]),
         source: "Cristian 1989",
         layers: &["Cristian"],
+        fault_model: FaultModel::CrashRecovery,
+        ..ProtocolInfo::DEFAULT
     };
-    const FAULT_MODEL: FaultModel = FaultModel::CrashRecovery;
     type Port = ClockSync;
     type Message = Message;
     type Links = FairLoss;
 
-    fn fault_tolerance(&self, nodes: u32) -> Option<FaultTolerance> {
-        Some(FaultTolerance {
+    fn fault_assumptions(&self, nodes: u32) -> FaultAssumptions {
+        let tolerance = FaultTolerance {
             max_faulty: nodes.saturating_sub(1),
             rule: "the time server must be correct",
             faultable_nodes: (1, u32::MAX),
-        })
+        };
+        FaultAssumptions::from(tolerance).exclude(
+            FaultFamily::Clocks,
+            "the error bound assumes a correct server clock and negligible drift",
+        )
     }
 
-    fn exclusion_reason(&self, family: FaultFamily) -> Option<&'static str> {
-        (family == FaultFamily::Clocks)
-            .then_some("the error bound assumes a correct server clock and negligible drift")
-    }
-
-    fn accepts_requests(&self, node: NodeId) -> bool {
-        node != SERVER
+    fn roles(&self) -> Roles {
+        Roles::new("client").with_node("server", SERVER)
     }
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {

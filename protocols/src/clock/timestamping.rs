@@ -149,6 +149,7 @@ impl ProtocolSpec for ClockedSettings {
         messages: MessageComplexity::Exact(&[MessageCost::new("n-1", "n", "1")]),
         source: "Lamport 1978; Fidge 1988, Mattern 1989; Kulkarni et al. 2014",
         layers: &["Timestamping", "Basic"],
+        ..ProtocolInfo::DEFAULT
     };
     type Port = Clocked<Text, AnyTime, BestEffort>;
     type Message = Either<Timed<Text, AnyTime>, Timed<Text, AnyTime>>;

@@ -23,7 +23,7 @@ use macros::payload;
 use sim_core::kernel::prelude::*;
 use spec::consensus::{Bit, Consensus, Decide, Propose, Randomized};
 
-use crate::MAX_COUNT;
+use spec::MAX_COUNT;
 
 /// Settings for Ben-Or's algorithm. All processes must use the same values.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
@@ -290,17 +290,19 @@ impl ProtocolSpec for Settings {
         ),
         source: "Ben-Or 1983",
         layers: &["BenOr"],
+        ..ProtocolInfo::DEFAULT
     };
     type Port = Consensus<Bit, Randomized>;
     type Message = Message;
     type Links = Reliable;
 
-    fn fault_tolerance(&self, nodes: u32) -> Option<FaultTolerance> {
+    fn fault_assumptions(&self, nodes: u32) -> FaultAssumptions {
         let majority = FaultTolerance::majority(nodes);
-        Some(FaultTolerance {
+        FaultTolerance {
             max_faulty: majority.max_faulty.min(self.max_faulty(nodes)),
             ..majority
-        })
+        }
+        .into()
     }
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {

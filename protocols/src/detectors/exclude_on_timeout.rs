@@ -160,8 +160,9 @@ impl ProtocolSpec for PerfectSettings {
         messages: MessageComplexity::Approximate("2*n*(n-1) per period"),
         source: "CGR 2.5",
         layers: &["ExcludeOnTimeout"],
+        fault_free_only: &["strong_accuracy"],
+        ..ProtocolInfo::DEFAULT
     };
-    const FAULT_FREE_ONLY: &'static [&'static str] = &["strong_accuracy"];
     type Port = Detector<Accurate>;
     type Message = HeartbeatMessage;
     type Links = Reliable;

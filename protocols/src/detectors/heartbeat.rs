@@ -228,8 +228,9 @@ impl ProtocolSpec for HeartbeatSettings {
         messages: MessageComplexity::Approximate("n*(n-1) per interval"),
         source: "Chen et al. 2002",
         layers: &["Heartbeats"],
+        fault_model: FaultModel::CrashRecovery,
+        ..ProtocolInfo::DEFAULT
     };
-    const FAULT_MODEL: FaultModel = FaultModel::CrashRecovery;
     type Port = Detector<EventuallyAccurate>;
     type Message = Heartbeat;
     type Links = FairLoss;

@@ -117,6 +117,7 @@ impl ProtocolSpec for IncreasingTimeoutSettings {
         messages: MessageComplexity::Approximate("2*n*(n-1) per period"),
         source: "CGR 2.7",
         layers: &["IncreasingTimeout"],
+        ..ProtocolInfo::DEFAULT
     };
     type Port = Detector<EventuallyAccurate>;
     type Message = HeartbeatMessage;

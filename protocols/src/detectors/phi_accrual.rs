@@ -178,15 +178,16 @@ pub struct PhiAccrualSpec {
 }
 
 impl ProtocolSpec for PhiAccrualSpec {
-    // After one long gap between heartbeats, the estimated timeout can be arbitrarily large, so a crash may not be
-    // detected in time.
-    const FAULT_FREE_ONLY: &'static [&'static str] = &["strong_completeness"];
     const INFO: ProtocolInfo = ProtocolInfo {
         name: "PhiAccrualDetector",
         description: "phi accrual failure detector with an adaptive timeout",
         messages: MessageComplexity::Approximate("n*(n-1) per interval"),
         source: "Hayashibara et al. 2004",
         layers: &["Heartbeats"],
+        // After one long gap between heartbeats, the estimated timeout can be arbitrarily large, so a crash may not be
+        // detected in time.
+        fault_free_only: &["strong_completeness"],
+        ..ProtocolInfo::DEFAULT
     };
     type Port = Detector<EventuallyAccurate>;
     type Message = Heartbeat;

@@ -28,9 +28,9 @@ use sim_core::kernel::text::Text;
 
 use super::data::Data;
 use super::rounds::{ContactMode, RoundSettings, RoundTimer, Rounds};
-use super::targets::random_peer;
-use crate::MAX_COUNT;
 use crate::multicast::{Multicast, MulticastPort, Probabilistic};
+use spec::MAX_COUNT;
+use spec::peer_sampling::random_peer;
 
 /// The data that processes exchange to find differences.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
@@ -287,13 +287,17 @@ impl ProtocolSpec for AntiEntropySpec {
         ),
         source: "Demers et al. 1987",
         layers: &["AntiEntropy"],
+        ..ProtocolInfo::DEFAULT
     };
     type Port = MulticastPort<Text, Probabilistic>;
     type Message = AntiEntropyMessage<Text>;
     type Links = FairLoss;
 
-    fn round_duration(&self) -> Option<SimDuration> {
-        Some(self.rounds.period)
+    fn instrumentation(&self) -> Instrumentation {
+        Instrumentation {
+            round_duration: Some(self.rounds.period),
+            ..Instrumentation::default()
+        }
     }
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {

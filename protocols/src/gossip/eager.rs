@@ -21,9 +21,9 @@ use sim_core::kernel::text::Text;
 
 use super::data::Data;
 use super::seen_cache::SeenCache;
-use super::targets::send_to_random_peers;
-use crate::MAX_COUNT;
 use crate::multicast::{Multicast, MulticastPort, Probabilistic};
+use spec::MAX_COUNT;
+use spec::peer_sampling::send_to_random_peers;
 
 /// A gossip message with its remaining number of rounds.
 #[payload]
@@ -126,6 +126,7 @@ impl ProtocolSpec for EagerSettings {
         messages: MessageComplexity::Approximate("k + k^2 + ... + k^R for fanout k and R rounds"),
         source: "CGR 3.9",
         layers: &["EagerProbabilistic"],
+        ..ProtocolInfo::DEFAULT
     };
     type Port = MulticastPort<Text, Probabilistic>;
     type Message = EagerGossipMessage<Text>;

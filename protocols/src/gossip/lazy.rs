@@ -22,9 +22,9 @@ use sim_core::kernel::prelude::*;
 use sim_core::kernel::text::Text;
 
 use super::data::Data;
-use super::targets::send_to_random_peers;
-use crate::MAX_COUNT;
 use crate::multicast::{Multicast, MulticastPort, Probabilistic};
+use spec::MAX_COUNT;
+use spec::peer_sampling::send_to_random_peers;
 
 /// Maximum number of messages stored for retransmission. `MAX_PENDING` limits the out-of-order messages per sender.
 const MAX_STORED: usize = 256;
@@ -285,6 +285,7 @@ impl ProtocolSpec for LazySettings {
         messages: MessageComplexity::Approximate("n-1, plus requests for lost messages"),
         source: "CGR 3.10, 3.11",
         layers: &["LazyProbabilistic"],
+        ..ProtocolInfo::DEFAULT
     };
     type Port = MulticastPort<Text, Probabilistic>;
     type Message = LazyMessage<Text>;

@@ -23,9 +23,9 @@ use sim_core::kernel::text::Text;
 use super::data::Data;
 use super::lazy::BUFFER_OVERFLOW;
 use super::seen_cache::SeenCache;
-use super::targets::send_to_random_peers;
-use crate::MAX_COUNT;
 use crate::multicast::{Multicast, MulticastPort, Probabilistic};
+use spec::MAX_COUNT;
+use spec::peer_sampling::send_to_random_peers;
 
 /// Maximum number of updates cached to serve requests.
 const MAX_CACHED: usize = 64;
@@ -209,6 +209,7 @@ impl ProtocolSpec for LazyPushSettings {
         messages: MessageComplexity::Approximate("n-1 payloads, fanout ids per node, n-1 requests"),
         source: "Leitao et al. 2007",
         layers: &["LazyPush"],
+        ..ProtocolInfo::DEFAULT
     };
     type Port = MulticastPort<Text, Probabilistic>;
     type Message = LazyPushMessage<Text>;

@@ -15,7 +15,6 @@ mod rounds;
 mod rumor;
 mod seen_cache;
 pub mod swim;
-mod targets;
 
 pub use anti_entropy::{
     AntiEntropy, AntiEntropyMessage, AntiEntropySettings, AntiEntropySpec, ExchangeMode,
@@ -30,7 +29,6 @@ pub use rounds::{ContactMode, RoundModel, RoundTimer, Rounds};
 pub use rumor::{
     FeedbackMode, LossOfInterest, RumorMessage, RumorMongering, RumorMongeringSpec, RumorSettings,
 };
-pub(crate) use targets::send_to_random_peers;
 
 #[cfg(test)]
 mod tests {

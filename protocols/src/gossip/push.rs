@@ -20,8 +20,8 @@ use sim_core::kernel::text::Text;
 use super::data::Data;
 use super::fanout::Fanout;
 use super::seen_cache::SeenCache;
-use super::targets::send_to_random_peers;
 use crate::multicast::{Multicast, MulticastPort, Probabilistic};
+use spec::peer_sampling::send_to_random_peers;
 
 /// The push gossip layer of one process.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -103,6 +103,7 @@ impl ProtocolSpec for PushSettings {
         messages: MessageComplexity::Approximate("fanout * (nodes reached)"),
         source: "Eugster et al. 2004",
         layers: &["Push"],
+        ..ProtocolInfo::DEFAULT
     };
     type Port = MulticastPort<Text, Probabilistic>;
     type Message = Data<Text>;

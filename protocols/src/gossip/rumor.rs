@@ -30,10 +30,10 @@ use sim_core::kernel::text::Text;
 
 use super::data::Data;
 use super::rounds::{ContactMode, RoundSettings, RoundTimer, Rounds};
-use super::targets::random_peer;
-use crate::MAX_COUNT;
 use crate::multicast::{Multicast, MulticastPort, Probabilistic};
 use crate::seen::SeenSet;
+use spec::MAX_COUNT;
+use spec::peer_sampling::random_peer;
 
 /// The choice between the blind and feedback variants of Demers et al.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
@@ -289,22 +289,26 @@ pub struct RumorMongeringSpec {
 }
 
 impl ProtocolSpec for RumorMongeringSpec {
-    // A node stops spreading a rumor only after feedback from its peers. Crashed peers send no feedback, so the gossip
-    // may never stop.
-    const FAULT_FREE_ONLY: &'static [&'static str] = &["quiescent"];
     const INFO: ProtocolInfo = ProtocolInfo {
         name: "RumorMongering",
         description: "epidemic gossip that stops when nodes lose interest",
         messages: MessageComplexity::Approximate("n*m rumor messages for a residue of e^(-m)"),
         source: "Demers et al. 1987",
         layers: &["RumorMongering"],
+        // A node stops spreading a rumor only after feedback from its peers. Crashed peers send no feedback, so the gossip
+        // may never stop.
+        fault_free_only: &["quiescent"],
+        ..ProtocolInfo::DEFAULT
     };
     type Port = MulticastPort<Text, Probabilistic>;
     type Message = RumorMessage<Text>;
     type Links = FairLoss;
 
-    fn round_duration(&self) -> Option<SimDuration> {
-        Some(self.rounds.period)
+    fn instrumentation(&self) -> Instrumentation {
+        Instrumentation {
+            round_duration: Some(self.rounds.period),
+            ..Instrumentation::default()
+        }
     }
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {

@@ -46,12 +46,13 @@ impl ProtocolSpec for ProcessGroupSettings {
         messages: MessageComplexity::Approximate("1 per receiver, +2 with a coordinator"),
         source: "Garcia-Molina 1982; Chang and Roberts 1979",
         layers: &["ProcessGroup"],
-    };
-    const WARNING_MARKS: &'static [&'static str] = &["coordinator_suspected"];
-    const NOT_GUARANTEED: &'static [&'static str] = &["group_order", "single_receiver"];
-    const TEMPLATE: Template = Template {
-        parameters: "election: Bully",
-        ..Template::LONG_DEADLINE
+        not_guaranteed: &["group_order", "single_receiver"],
+        warning_marks: &["coordinator_suspected"],
+        template: Template {
+            parameters: "election: Bully",
+            ..Template::LONG_DEADLINE
+        },
+        ..ProtocolInfo::DEFAULT
     };
     type Port = GroupCommunication;
     type Message = Message;
@@ -75,19 +76,16 @@ impl ProtocolSpec for ProcessGroupSettings {
         }
     }
 
-    fn fault_tolerance(&self, _: u32) -> Option<FaultTolerance> {
-        let is_ring = matches!(self.election, Some(Algorithm::ChangRoberts { .. }));
-        is_ring.then_some(FaultTolerance::NO_CRASH)
-    }
-
-    fn exclusion_reason(&self, family: FaultFamily) -> Option<&'static str> {
+    fn fault_assumptions(&self, _: u32) -> FaultAssumptions {
         use FaultFamily::{Delays, Losses, Partitions, Pauses, TargetedDelays};
-        let delays_messages = matches!(
-            family,
-            Delays | Losses | Partitions | Pauses | TargetedDelays
-        );
-        (delays_messages && self.election == Some(Algorithm::Bully))
-            .then_some("the bully algorithm assumes bounded delays")
+        let is_ring = matches!(self.election, Some(Algorithm::ChangRoberts { .. }));
+        let is_bully = self.election == Some(Algorithm::Bully);
+        let mut assumptions = FaultAssumptions::from(is_ring.then_some(FaultTolerance::NO_CRASH));
+        for family in [Delays, Losses, Partitions, Pauses, TargetedDelays] {
+            let reason = "the bully algorithm assumes bounded delays";
+            assumptions = assumptions.exclude_if(is_bully, family, reason);
+        }
+        assumptions
     }
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {

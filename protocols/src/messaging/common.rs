@@ -7,8 +7,8 @@ use spec::messaging::{MessageBody, Messaging, MessagingCluster, MessagingRequest
 
 use super::outbox::PublishStrategy;
 use super::producer::ProducerSettings;
-use crate::MAX_COUNT;
 use crate::link::BatchConfig;
+use spec::MAX_COUNT;
 
 /// The broker node of a queue or an unreplicated log.
 pub(super) const BROKER: NodeId = NodeId(0);
@@ -69,13 +69,11 @@ pub(super) fn fit_consumers(consumers: u32, reader: &dyn Reader) -> u32 {
     }
 }
 
-/// Returns the role of `node` in a cluster with one broker and `consumers` consumers.
-pub(super) const fn role(node: NodeId, consumers: u32) -> &'static str {
-    match node.0 {
-        0 => "broker",
-        node if node <= consumers => "consumer",
-        _ => "producer",
-    }
+/// Returns the roles in a cluster with one broker and `consumers` consumers.
+pub(super) fn roles(consumers: u32) -> Roles {
+    Roles::new("producer")
+        .with("broker", 0..1)
+        .with("consumer", 1..consumers + 1)
 }
 
 /// Converts the value of `response_size`, and reports a size above the limit.

@@ -130,8 +130,9 @@ impl ProtocolSpec for AllAckSettings {
         ]),
         source: "CGR 3.4",
         layers: &["AllAck", "Basic", "ExcludeOnTimeout"],
+        template: Template::LONG_DEADLINE,
+        ..ProtocolInfo::DEFAULT
     };
-    const TEMPLATE: Template = Template::LONG_DEADLINE;
     type Port = MulticastPort<Text, Uniform>;
     type Message = Either<DataMessage<Text>, HeartbeatMessage>;
     type Links = Reliable;

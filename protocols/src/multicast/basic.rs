@@ -59,6 +59,7 @@ impl ProtocolSpec for BestEffortSettings {
         messages: MessageComplexity::Exact(&[MessageCost::new("n-1", "n", "1")]),
         source: "CGR 3.1",
         layers: &["Basic"],
+        ..ProtocolInfo::DEFAULT
     };
     type Port = MulticastPort<Text, BestEffort>;
     type Message = Text;

@@ -160,6 +160,7 @@ impl ProtocolSpec for EagerSettings {
         ]),
         source: "CGR 3.3",
         layers: &["Eager", "Basic"],
+        ..ProtocolInfo::DEFAULT
     };
     type Port = MulticastPort<Text, Reliable>;
     type Message = DataMessage<Text>;

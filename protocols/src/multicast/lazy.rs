@@ -142,8 +142,9 @@ impl ProtocolSpec for LazySettings {
         messages: MessageComplexity::Exact(&[MessageCost::new("n-1", "n", "1").kinds(&["Data"])]),
         source: "CGR 3.2",
         layers: &["Lazy", "Basic", "ExcludeOnTimeout"],
+        template: Template::LONG_DEADLINE,
+        ..ProtocolInfo::DEFAULT
     };
-    const TEMPLATE: Template = Template::LONG_DEADLINE;
     type Port = MulticastPort<Text, Reliable>;
     type Message = Either<DataMessage<Text>, HeartbeatMessage>;
     type Links = Reliable;

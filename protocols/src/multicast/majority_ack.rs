@@ -94,13 +94,14 @@ impl ProtocolSpec for MajorityAckSettings {
         messages: MessageComplexity::Exact(&[MessageCost::new("n*(n-1)", "n*n", "2")]),
         source: "CGR 3.5",
         layers: &["MajorityAck", "Basic"],
+        ..ProtocolInfo::DEFAULT
     };
     type Port = MulticastPort<Text, Uniform>;
     type Message = DataMessage<Text>;
     type Links = Reliable;
 
-    fn fault_tolerance(&self, nodes: u32) -> Option<FaultTolerance> {
-        Some(FaultTolerance::majority(nodes))
+    fn fault_assumptions(&self, nodes: u32) -> FaultAssumptions {
+        FaultTolerance::majority(nodes).into()
     }
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {

@@ -82,8 +82,7 @@ pub use any::{AnyMulticast, AnyMulticastMessage, MulticastKind};
 pub use basic::{Basic, BestEffortSettings};
 pub use byzantine::{
     AuthenticatedEcho, DoubleEcho, DoubleEchoBug, DoubleEchoMessage, DoubleEchoSettings,
-    EchoMessage, EchoSettings, EchoSignature, Quorums, SignedEcho, SignedEchoMessage,
-    SignedEchoSettings,
+    EchoMessage, EchoSettings, SignedEcho, SignedEchoMessage, SignedEchoSettings,
 };
 pub use eager::{Bug as EagerBug, DataMessage, Eager, EagerSettings, Originator};
 pub use ip::IpMulticast;

@@ -245,16 +245,19 @@ impl ProtocolSpec for LastWriterWinsSettings {
         messages: MessageComplexity::Approximate("n-1 per write"),
         source: "RFC 677; Kulkarni et al. 2014",
         layers: &["LastWriterWins"],
+        fault_free_only: &["convergence"],
+        ..ProtocolInfo::DEFAULT
     };
-    const FAULT_FREE_ONLY: &'static [&'static str] = &["convergence"];
     type Port = Register<Text>;
     type Message = Update<Text>;
     type Links = FairLoss;
 
-    fn exclusion_reason(&self, family: FaultFamily) -> Option<&'static str> {
-        (family == FaultFamily::Clocks
-            && (self.timestamps == TimestampKind::Wall || self.max_offset.is_some()))
-        .then_some("wall-clock timestamps and `max_offset` assume synchronized clocks")
+    fn fault_assumptions(&self, _: u32) -> FaultAssumptions {
+        FaultAssumptions::default().exclude_if(
+            self.timestamps == TimestampKind::Wall || self.max_offset.is_some(),
+            FaultFamily::Clocks,
+            "wall-clock timestamps and `max_offset` assume synchronized clocks",
+        )
     }
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {

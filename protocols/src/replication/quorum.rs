@@ -28,7 +28,7 @@ use sim_core::kernel::settings::Variation;
 use sim_core::kernel::text::Text;
 use spec::register::{Atomic, Register, RegisterOperation, Reply};
 
-use crate::gossip::send_to_random_peers;
+use spec::peer_sampling::send_to_random_peers;
 
 /// The logical timestamp of a write.
 #[payload(Copy)]
@@ -396,37 +396,40 @@ impl<V: Payload, Q: AtLeast<Reliable>> QuorumRegister<V, Q> {
 }
 
 impl ProtocolSpec for QuorumSettings {
-    const FAULT_MODEL: FaultModel = FaultModel::CrashRecovery;
     const INFO: ProtocolInfo = ProtocolInfo {
         name: "QuorumRegister",
         description: "linearizable register with read and write quorums (ABD)",
         messages: MessageComplexity::Approximate("4*(n-1) per operation"),
         source: "Attiya, Bar-Noy, Dolev 1995",
         layers: &["QuorumRegister"],
+        fault_model: FaultModel::CrashRecovery,
+        ..ProtocolInfo::DEFAULT
     };
     type Port = Register<Text, Atomic>;
     type Message = QuorumMessage<Text>;
     type Links = Reliable;
 
-    fn fault_tolerance(&self, nodes: u32) -> Option<FaultTolerance> {
-        let majority = FaultTolerance::majority(nodes);
-        if self.targets == RequestTargets::Quorum {
-            return Some(FaultTolerance {
-                max_faulty: 0,
-                ..majority
-            });
-        }
-        let size = |quorum: Option<u32>| quorum.unwrap_or(nodes / 2 + 1);
-        let largest = size(self.read_quorum).max(size(self.write_quorum));
-        Some(FaultTolerance {
-            max_faulty: majority.max_faulty.min(nodes.saturating_sub(largest)),
-            ..majority
-        })
-    }
-
     fn sample_operations(&self, _: &[Req<Self::Port>]) -> Option<&'static [Variation]> {
         const READS: &[Variation] = &[Variation::of(&["Read"])];
         self.single_writer.then_some(READS)
+    }
+
+    fn fault_assumptions(&self, nodes: u32) -> FaultAssumptions {
+        let majority = FaultTolerance::majority(nodes);
+        if self.targets == RequestTargets::Quorum {
+            return FaultTolerance {
+                max_faulty: 0,
+                ..majority
+            }
+            .into();
+        }
+        let size = |quorum: Option<u32>| quorum.unwrap_or(nodes / 2 + 1);
+        let largest = size(self.read_quorum).max(size(self.write_quorum));
+        FaultTolerance {
+            max_faulty: majority.max_faulty.min(nodes.saturating_sub(largest)),
+            ..majority
+        }
+        .into()
     }
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {

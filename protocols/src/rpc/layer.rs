@@ -1,6 +1,7 @@
 //! The interface between the RPC building blocks and the protocol layer that contains them.
 
 use sim_core::kernel::prelude::*;
+use spec::linearizability::SequentialSpec;
 use spec::link::tcp::SocketRequest;
 use spec::rpc::{Executed, Service};
 
@@ -8,7 +9,8 @@ use super::message::{Message, Timer};
 use super::server_state::ServerState;
 
 /// The messages of the service `S`.
-pub(crate) type MessageOf<S> = Message<<S as Service>::Request, <S as Service>::Reply>;
+pub(crate) type MessageOf<S> =
+    Message<<S as SequentialSpec>::Request, <S as SequentialSpec>::Reply>;
 
 /// A protocol layer that contains a [`Caller`](super::caller::Caller).
 pub(crate) trait RpcLayer<S: Service>: Protocol<Timer: From<Timer>> {

@@ -9,7 +9,7 @@ use sim_core::kernel::time::SimDuration;
 use spec::services::permille;
 
 use super::backoff::{Backoff, BackoffKind};
-use crate::MAX_COUNT;
+use spec::MAX_COUNT;
 
 /// The configuration of a caller. Every mechanism except the timeout is optional.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, macros::Settings)]

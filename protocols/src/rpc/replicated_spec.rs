@@ -1,16 +1,17 @@
 //! `ReplicatedService`: an RPC service that is replicated with Raft.
 
 use sim_core::kernel::prelude::*;
+use spec::linearizability::SequentialSpec;
 
 use super::server_state::Idempotency;
 use super::{
-    CallPolicy, Client, CommitRecord, LoadBalancing, Message, ReplicatedServer, Rpc, Service,
-    Services,
+    CallPolicy, Client, CommitRecord, ExampleServices, LoadBalancing, Message, ReplicatedServer,
+    Rpc,
 };
 use crate::consensus::raft::{Message as LogMessage, Raft, ReadMode, Settings as RaftSettings};
 use crate::link::{IdentityLink, SharedLink};
 
-type Request = <Services as Service>::Request;
+type Request = <ExampleServices as SequentialSpec>::Request;
 
 /// The policy of a client in a scenario that sets no parameters.
 const DEFAULT_POLICY: CallPolicy = CallPolicy {
@@ -57,49 +58,53 @@ pub struct ReplicatedServiceSettings {
 }
 
 impl ProtocolSpec for ReplicatedServiceSettings {
-    const FAULT_MODEL: FaultModel = FaultModel::CrashRecovery;
-    // A paused client cannot end a call at its deadline.
-    const FAULT_FREE_ONLY: &'static [&'static str] = &["deadline_respected"];
     const INFO: ProtocolInfo = ProtocolInfo {
         name: "ReplicatedService",
         description: "linearizable RPC service replicated with Raft",
         messages: MessageComplexity::Approximate("2 per call, plus 2*(servers-1) for the log"),
         source: "Ongaro 2014; RIFL 2015",
         layers: &["Client or Replica", "Raft beside", "IdentityLink"],
+        fault_model: FaultModel::CrashRecovery,
+        // A paused client cannot end a call at its deadline.
+        fault_free_only: &["deadline_respected"],
+        // `no_lost_call` holds only while the client keeps retrying.
+        template: Template {
+            parameters: "retries: 1000",
+            ..Template::LONG_DEADLINE
+        },
+        ..ProtocolInfo::DEFAULT
     };
-    // `no_lost_call` holds only while the client keeps retrying.
-    const TEMPLATE: Template = Template {
-        parameters: "retries: 1000",
-        ..Template::LONG_DEADLINE
-    };
-    type Port = Rpc<Services>;
-    type Message =
-        Either<LogMessage<CommitRecord<Request>>, Message<Request, <Services as Service>::Reply>>;
+    type Port = Rpc<ExampleServices>;
+    type Message = Either<
+        LogMessage<CommitRecord<Request>>,
+        Message<Request, <ExampleServices as SequentialSpec>::Reply>,
+    >;
     type Links = FairLoss;
-
-    fn fault_tolerance(&self, _: u32) -> Option<FaultTolerance> {
-        Some(FaultTolerance::majority(self.servers))
-    }
-
-    /// Returns whether `node` is a client.
-    fn accepts_requests(&self, node: NodeId) -> bool {
-        node.0 >= self.servers
-    }
 
     fn expect_duplicates(&mut self) {
         self.policy.links_duplicate = true;
     }
 
-    fn exclusion_reason(&self, family: FaultFamily) -> Option<&'static str> {
-        (family == FaultFamily::Clocks && self.read_mode == ReadMode::Lease)
-            .then_some("lease reads assume that clock drift stays below `lease_margin`")
+    fn fault_assumptions(&self, _: u32) -> FaultAssumptions {
+        FaultAssumptions::from(FaultTolerance::majority(self.servers)).exclude_if(
+            self.read_mode == ReadMode::Lease,
+            FaultFamily::Clocks,
+            "lease reads assume that clock drift stays below `lease_margin`",
+        )
+    }
+
+    /// Returns whether `node` is a client.
+    fn roles(&self) -> Roles {
+        Roles::new("client").with("server", 0..self.servers)
     }
 
     fn layers(self, node: NodeId) -> impl Layers<Self> {
         if node.0 >= self.servers {
             return Either::Left(
-                Client::new(&self.policy, 0..self.servers).over(SharedLink::new()),
-            );
+                Client::<ExampleServices, _>::new(&self.policy, 0..self.servers)
+                    .over(SharedLink::new()),
+            )
+            .offering();
         }
         let settings = RaftSettings {
             members: Some(self.servers),
@@ -109,8 +114,13 @@ impl ProtocolSpec for ReplicatedServiceSettings {
         };
         let log = Raft::new(settings).beside(IdentityLink::new());
         Either::Right(
-            ReplicatedServer::new(self.idempotency.retention(), self.compact_every).over(log),
+            ReplicatedServer::<ExampleServices, _>::new(
+                self.idempotency.retention(),
+                self.compact_every,
+            )
+            .over(log),
         )
+        .offering()
     }
 }
 

@@ -3,14 +3,14 @@
 use alloc::vec;
 use alloc::vec::Vec;
 use core::ops::Range;
+use spec::linearizability::SequentialSpec;
 
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::property::Metric;
 
 use super::server_state::Idempotency;
 use super::{
-    Backends, CallPolicy, Capacity, Client, FanOut, Message, Rpc, Server, Service, Services,
-    Storage,
+    Backends, CallPolicy, Capacity, Client, ExampleServices, FanOut, Message, Rpc, Server, Storage,
 };
 
 /// The settings of `RetryRpc`.
@@ -67,47 +67,52 @@ pub struct RetryRpcSettings {
 }
 
 impl ProtocolSpec for RetryRpcSettings {
-    const FAULT_MODEL: FaultModel = FaultModel::CrashRecovery;
-    // A paused client cannot end a call at its deadline.
-    const FAULT_FREE_ONLY: &'static [&'static str] = &["deadline_respected"];
     const INFO: ProtocolInfo = ProtocolInfo {
         name: "RetryRpc",
         description: "RPC with timeouts, retries and idempotency keys",
         messages: MessageComplexity::Approximate("2 per call"),
         source: "Birrell, Nelson 1984; RIFL 2015",
         layers: &["Client or Server"],
+        fault_model: FaultModel::CrashRecovery,
+        // A paused client cannot end a call at its deadline.
+        fault_free_only: &["deadline_respected"],
+        gauges: &[Metric::gauge(
+            "queue",
+            "calls that wait for a thread or a core at a server",
+        )],
+        // A lost message is retried only after a timeout, so the template needs a long deadline.
+        template: Template {
+            parameters: "retries: 20",
+            ..Template::LONG_DEADLINE
+        },
+        ..ProtocolInfo::DEFAULT
     };
-    const GAUGES: &'static [Metric] = &[Metric::gauge(
-        "queue",
-        "calls that wait for a thread or a core at a server",
-    )];
-    // A lost message is retried only after a timeout, so the template needs a long deadline.
-    const TEMPLATE: Template = Template {
-        parameters: "retries: 20",
-        ..Template::LONG_DEADLINE
-    };
-    type Port = Rpc<Services>;
-    type Message = Message<<Services as Service>::Request, <Services as Service>::Reply>;
+    type Port = Rpc<ExampleServices>;
+    type Message = Message<
+        <ExampleServices as SequentialSpec>::Request,
+        <ExampleServices as SequentialSpec>::Reply,
+    >;
     type Links = FairLoss;
-
-    /// Tolerates permanent crashes of clients, but not of servers. If a server crashes permanently, its pending calls
-    /// and its part of the state are lost.
-    fn fault_tolerance(&self, nodes: u32) -> Option<FaultTolerance> {
-        Some(FaultTolerance {
-            max_faulty: nodes.saturating_sub(self.servers),
-            rule: "only clients",
-            faultable_nodes: (self.servers, u32::MAX),
-        })
-    }
-
-    /// Returns whether `node` is a client.
-    fn accepts_requests(&self, node: NodeId) -> bool {
-        node.0 >= self.servers
-    }
 
     fn expect_duplicates(&mut self) {
         self.policy.links_duplicate = true;
         self.inter_tier_policy.links_duplicate = true;
+    }
+
+    /// Tolerates permanent crashes of clients, but not of servers. If a server crashes permanently, its pending calls
+    /// and its part of the state are lost.
+    fn fault_assumptions(&self, nodes: u32) -> FaultAssumptions {
+        FaultTolerance {
+            max_faulty: nodes.saturating_sub(self.servers),
+            rule: "only clients",
+            faultable_nodes: (self.servers, u32::MAX),
+        }
+        .into()
+    }
+
+    /// Returns whether `node` is a client.
+    fn roles(&self) -> Roles {
+        Roles::new("client").with("server", 0..self.servers)
     }
 
     fn layers(self, node: NodeId) -> impl Layers<Self> {
@@ -118,16 +123,20 @@ impl ProtocolSpec for RetryRpcSettings {
         });
         let tiers: Vec<Range<u32>> = tiers.collect();
         let Some(tier_index) = tiers.iter().position(|tier| tier.contains(&node.0)) else {
-            return Either::Left(Client::new(&self.policy, tiers[0].clone()));
+            return Either::Left(Client::<ExampleServices, _>::new(
+                &self.policy,
+                tiers[0].clone(),
+            ))
+            .offering();
         };
         let server = match tiers.get(tier_index + 1).cloned() {
-            None => Server::new(
+            None => Server::<ExampleServices, _>::new(
                 self.backend_capacity,
                 self.idempotency.retention(),
                 self.storage,
             ),
             Some(servers) => {
-                let proxy = Server::new(
+                let proxy = Server::<ExampleServices, _>::new(
                     self.frontend_capacity,
                     self.idempotency.retention(),
                     Storage::Volatile,
@@ -142,7 +151,7 @@ impl ProtocolSpec for RetryRpcSettings {
         let frontends = tier_index
             .checked_sub(1)
             .map(|tier_index| tiers[tier_index].clone());
-        Either::Right(server.with_frontends(frontends.unwrap_or_default()))
+        Either::Right(server.with_frontends(frontends.unwrap_or_default())).offering()
     }
 }
 

@@ -18,7 +18,7 @@ use sim_core::kernel::prelude::*;
 use spec::rpc::{EffectNumber, Executed, IdempotencyKey, Service};
 
 use super::policy::EXECUTION_PROPERTIES;
-use crate::MAX_COUNT;
+use spec::MAX_COUNT;
 
 /// The data that a server persists across crashes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]

@@ -15,7 +15,7 @@ use sim_core::kernel::random::Sampler;
 use sim_core::kernel::time::SimDuration;
 
 use super::policy::EXECUTION_PROPERTIES;
-use crate::MAX_COUNT;
+use spec::MAX_COUNT;
 
 /// The concurrency limits and service times of a server.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, macros::Settings)]

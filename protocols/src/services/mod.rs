@@ -16,6 +16,7 @@ mod graph;
 mod instance;
 mod interpreter;
 mod keys;
+mod labels;
 mod message;
 mod program;
 mod protocol_spec;

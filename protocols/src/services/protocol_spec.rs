@@ -1,21 +1,17 @@
 //! `Services` as a protocol in scenarios.
 
-use alloc::format;
-use alloc::string::{String, ToString};
+use alloc::boxed::Box;
 use alloc::sync::Arc;
-use alloc::vec::Vec;
-use core::ops::Range;
 
 use sim_core::kernel::prelude::*;
-use sim_core::kernel::property::Metric;
+use sim_core::kernel::protocol_spec::Shorthand;
 use sim_core::kernel::settings::{Named, SpannedText};
 use sim_core::kernel::text::Text;
 use spec::link::IdentityLink;
 use spec::link::tcp::{Segment, Tcp};
-use spec::services::property::{CALL_METRICS, METRICS};
 use spec::services::{Invoke, Rows, ServiceGraph};
 
-use super::graph::{Builder, ServiceInfo, SharedGraph};
+use super::graph::{Builder, SharedGraph};
 use super::instance::Instance;
 use super::message::Datagram;
 use super::program::BODY_MAX;
@@ -90,22 +86,25 @@ fn build(Named(mut services): Named<ServiceSettings>, reader: &dyn Reader) -> Sh
 }
 
 impl ProtocolSpec for ServicesSettings {
-    const FAULT_MODEL: FaultModel = FaultModel::CrashRecovery;
     const INFO: ProtocolInfo = ProtocolInfo {
         name: "Services",
         description: "graph of services with retries, pools, caches and databases",
         messages: MessageComplexity::Approximate("2 per call"),
         source: "Nygard 2007; Beyer et al. 2016",
         layers: &["Instance", "Tcp or FairLoss"],
+        shorthand: Some(Shorthand {
+            field: "services",
+            help: "Services that call each other, instead of `protocol` and `nodes`. See `stormglass explain Services`.",
+        }),
+        fault_model: FaultModel::CrashRecovery,
+        not_guaranteed: &["at_most_once_effect", "read_your_writes", "monotonic_reads"],
+        gauges: RetryRpcSettings::INFO.gauges,
+        template: Template {
+            parameters: r#"services: {"hello": (on: {"get": [Cpu("1ms")]})}"#,
+            deadline: "20s",
+        },
+        ..ProtocolInfo::DEFAULT
     };
-    const GAUGES: &'static [Metric] = RetryRpcSettings::GAUGES;
-    const NOT_GUARANTEED: &'static [&'static str] =
-        &["at_most_once_effect", "read_your_writes", "monotonic_reads"];
-    const TEMPLATE: Template = Template {
-        parameters: r#"services: {"hello": (on: {"get": [Cpu("1ms")]})}"#,
-        deadline: "20s",
-    };
-
     type Port = ServiceGraph;
     type Message = Either<Datagram, Segment<MessageOf<Rows>>>;
     type Links = FairLoss;
@@ -129,58 +128,26 @@ impl ProtocolSpec for ServicesSettings {
         }
     }
 
-    fn accepts_requests(&self, node: NodeId) -> bool {
-        let service = self.graph.services.get(self.graph.service_of(node));
-        service.is_none_or(ServiceInfo::is_client)
-    }
-
     fn expect_duplicates(&mut self) {
         self.links_duplicate = true;
     }
 
-    fn node_groups(&self) -> Vec<(String, Range<u32>)> {
-        self.graph.node_groups()
+    fn instrumentation(&self) -> Instrumentation {
+        Instrumentation {
+            labels: Some(Box::new(self.graph.clone())),
+            ..Instrumentation::default()
+        }
     }
 
-    /// Returns services and endpoints, followed by edges for a metric of callers and nodes for a metric of servers.
-    fn metric_labels(&self, metric: &str) -> Vec<String> {
-        let has = |metrics: &[Metric]| metrics.iter().any(|it| it.name == metric);
+    fn roles(&self) -> Roles {
         let servers = self.graph.services.iter().filter(|it| !it.is_client());
-        let mut labels: Vec<String> = servers
-            .clone()
-            .map(|it| it.name.as_str().to_string())
-            .collect();
-        if has(CALL_METRICS)
-            || matches!(
-                metric,
-                "served" | "shed_ratio" | "queue_time" | "stale_ratio"
-            )
-        {
-            labels.extend(
-                self.graph
-                    .endpoints
-                    .iter()
-                    .map(|it| it.name.as_str().to_string()),
-            );
-        }
-        if has(CALL_METRICS) {
-            for caller in &self.graph.services {
-                let callees = caller
-                    .edges
-                    .iter()
-                    .map(|(it, _)| self.graph.services[*it].name.as_str());
-                labels.extend(callees.map(|callee| format!("{}->{callee}", caller.name.as_str())));
-            }
-        } else {
-            for service in servers {
-                labels.extend(
-                    (0..service.nodes.len())
-                        .map(|index| format!("{}.{index}", service.name.as_str())),
-                );
-            }
-        }
-        labels.retain(|_| has(METRICS));
-        labels
+        let mut roles = servers.fold(Roles::new("client"), |roles, it| {
+            roles
+                .with("server", it.nodes.clone())
+                .with_node("server", it.autoscaler)
+        });
+        roles.groups = self.graph.node_groups();
+        roles
     }
 
     fn layers(self, node: NodeId) -> impl Layers<Self> {

@@ -4,8 +4,8 @@
 
 use sim_core::kernel::prelude::*;
 
-use crate::MAX_COUNT;
 use crate::rpc::worker_pool::ServerModel;
+use spec::MAX_COUNT;
 
 /// The resources of one node.
 #[derive(Clone, Copy, Debug, macros::Settings)]

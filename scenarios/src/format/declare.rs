@@ -5,14 +5,14 @@ use super::declare_faults::parse_faults;
 use super::declare_links::parse_links;
 use super::declare_names::{define_groups, parse_names};
 use super::declare_network::{parse_interleaving, parse_network, parse_timing};
-use super::declare_services::{SERVICES, implied_node_count, parse_services, reject_protocol};
 use super::declare_sweep::parse_sweep;
 use super::declare_topology::{build_overlay, graph_node_count, parse_routing, parse_topology};
 use super::declare_workload::{parse_operation, parse_workload, warn_if_after_stop};
-use super::entry::{ProtocolWithEntry, RegistryEntry};
+use super::entry::{ConfiguredProtocol, RegistryEntry};
 use super::expect::{self, Assertion, AssertionKind, AssertionVocabulary};
 use super::nodes::NODES_MAX;
 use super::scenario::{FieldSpans, Scenario, StopConditions, StopWhen, TraceLevel};
+use super::shorthand::{implied_node_count, parse_shorthand, reject_protocol};
 use crate::storage::run_directory::is_portable_file_name;
 use crate::syntax::choices::options;
 use crate::syntax::context::ClusterSize;
@@ -36,7 +36,7 @@ pub(super) fn parse_scenario(
     f: &mut Fields<'_>,
     variant: Option<&str>,
     extra_assertions: &[RawRon<'_>],
-    registry: &[&dyn RegistryEntry],
+    registry: &[RegistryEntry],
 ) -> Option<Scenario> {
     let name = parse_name(f, variant);
     let description = text().or(String::new());
@@ -51,22 +51,22 @@ pub(super) fn parse_scenario(
         integer(0..=u64::MAX).or(0),
         "Seed for all random choices",
     );
-    let (has_services, mut protocol) = parse_services(f, registry);
-    let protocol_field = if has_services { "services" } else { "protocol" };
+    let (shorthand, mut protocol) = parse_shorthand(f, registry).unzip();
+    let protocol_field = shorthand.unwrap_or("protocol");
     let mut grouped_nodes = define_groups(f, protocol.as_ref(), protocol_field);
-    // `nodes` is optional if the topology comes from a graph file or the scenario has `services`.
+    // `nodes` is optional if the topology comes from a graph file or the scenario has a shorthand.
     let explicit_nodes = (f.has("nodes") || f.is_describing()).then(|| parse_node_count(f));
     let topology = parse_topology(f);
     let nodes = explicit_nodes
         .or_else(|| graph_node_count(f, &topology))
-        .or_else(|| has_services.then(|| implied_node_count(f, grouped_nodes)))
+        .or_else(|| shorthand.map(|field| implied_node_count(f, field, grouped_nodes)))
         .unwrap_or_else(|| parse_node_count(f));
     let (overlay, edge_delays) = build_overlay(f, &topology, nodes, seed);
     let routing = parse_routing(f);
     parse_names(f);
     // The protocol is parsed before the network, which can refer to its node groups.
-    if has_services {
-        reject_protocol(f);
+    if let Some(field) = shorthand {
+        reject_protocol(f, field);
     } else {
         protocol = parse_protocol(f, registry);
         grouped_nodes = define_groups(f, protocol.as_ref(), protocol_field);
@@ -86,26 +86,23 @@ pub(super) fn parse_scenario(
     let timing = parse_timing(f);
     f.move_to_end("protocol");
     spans.protocol = f.span_if_present(protocol_field);
+    let protocol_name = protocol.as_ref().map_or("", |it| it.entry.info.name);
     let (protocol_text, protocol_brief) = match f.resolved_value(protocol_field) {
-        Some(ron) if has_services => (
-            format!("{SERVICES}(services: {})", ron.to_line()),
-            SERVICES.to_owned(),
+        Some(ron) if shorthand.is_some() => (
+            format!("{protocol_name}({protocol_field}: {})", ron.to_line()),
+            protocol_name.to_owned(),
         ),
         Some(ron) => (ron.to_line(), ron.to_brief_line()),
         None => Default::default(),
     };
     let links = parse_links(f, protocol.as_ref(), &network, &spans);
-    let (registry_entry, mut protocol) = match protocol {
-        Some((entry, protocol)) => (Some(entry), Some(protocol)),
-        None => (None, None),
-    };
-    let workload = parse_workload(f, protocol.as_mut(), has_services);
-    let faults = parse_faults(f, protocol.as_deref());
+    let workload = parse_workload(f, protocol.as_mut(), shorthand.is_some());
+    let faults = parse_faults(f, protocol.as_ref());
     spans.interleaving = f.span_if_present("interleaving");
     let interleaving = parse_interleaving(f);
-    let vocabulary = registry_entry
-        .zip(protocol.as_ref())
-        .map(|(entry, protocol)| AssertionVocabulary::new(entry.info().name, &**protocol));
+    let vocabulary = protocol
+        .as_ref()
+        .map(|it| AssertionVocabulary::new(protocol_name, it));
     let expect = parse_assertions(f, extra_assertions, vocabulary.as_ref());
     let doc = "Exact list of the properties that are expected to be violated";
     let violations = f.field("expect_violation", list(text().spanned()), doc);
@@ -138,7 +135,7 @@ pub(super) fn parse_scenario(
         network,
         timing,
         protocol: protocol?,
-        protocol_name: registry_entry?.info().name,
+        protocol_name,
         protocol_text,
         protocol_brief,
         free_settings: f.cx.free_settings.take(),
@@ -261,19 +258,16 @@ static PROTOCOLS: Vocabulary = Vocabulary {
     ..NOTHING
 };
 
-fn parse_protocol<'e>(
-    f: &mut Fields<'_>,
-    registry: &[&'e dyn RegistryEntry],
-) -> Option<ProtocolWithEntry<'e>> {
-    let names = registry.iter().map(|entry| entry.info().name).collect();
+fn parse_protocol(f: &mut Fields<'_>, registry: &[RegistryEntry]) -> Option<ConfiguredProtocol> {
+    let names = registry.iter().map(|entry| entry.info.name).collect();
     let protocol = Constructor::new(names, Some(&PROTOCOLS), |f| {
         let mut entries = registry.iter();
-        let entry = *entries.find(|entry| entry.info().name == f.name())?;
+        let entry = entries.find(|entry| entry.info.name == f.name())?;
         let mut protocol = entry.read(f);
         if f.is_describing() {
             parse_operation(f, &mut protocol);
         }
-        Some((entry, protocol))
+        Some(protocol)
     });
     let doc = "Protocol that the nodes run, with its parameters";
     f.field("protocol", protocol.none_if_invalid(), doc)

@@ -44,10 +44,10 @@ pub(crate) fn is_fault_end_field(name: &str) -> bool {
 /// Parses the `faults` list.
 pub(super) fn parse_faults(
     f: &mut Fields<'_>,
-    protocol: Option<&dyn ConfiguredProtocol>,
+    protocol: Option<&ConfiguredProtocol>,
 ) -> Vec<FaultSpec> {
-    let marks = protocol.map(|protocol| protocol.marks());
-    let messages = protocol.and_then(|protocol| protocol.message_kinds());
+    let marks = protocol.map(|protocol| protocol.entry.mark_names());
+    let messages = protocol.and_then(|protocol| protocol.entry.message_kinds());
     let kinds = FAULTS.form_with(|f| parse_fault(f, marks.as_deref(), messages.as_deref()));
     let doc = "Faults to inject. Each has the ID `faults[i]`.";
     let mut faults = f.field("faults", list(kinds), doc);

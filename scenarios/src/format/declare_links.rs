@@ -4,7 +4,7 @@ use sim_core::kernel::settings::Settings;
 use spec::link::BatchConfig;
 use spec::link::tcp::TcpSettings;
 
-use super::entry::{LinkGuarantee, ProtocolWithEntry};
+use super::entry::{ConfiguredProtocol, LinkGuarantee};
 use super::links::{AssumedGuarantee, LinkLayerSpec, LinkSpec, RetransmitSettings};
 use super::network::NetworkSpec;
 use super::recorded::NetworkRecording;
@@ -89,11 +89,11 @@ options! {
 /// Parses `links` and checks that they meet the protocol's requirements.
 pub(super) fn parse_links(
     f: &mut Fields<'_>,
-    protocol: Option<&ProtocolWithEntry<'_>>,
+    protocol: Option<&ConfiguredProtocol>,
     network: &NetworkSpec,
     spans: &FieldSpans,
 ) -> LinkSpec {
-    let required = protocol.map_or(LinkGuarantee::FairLoss, |(entry, _)| entry.required_links());
+    let required = protocol.map_or(LinkGuarantee::FairLoss, |it| it.entry.required_links);
     let default = if f.is_describing() {
         "the link type that the protocol requires"
     } else {
@@ -111,7 +111,7 @@ pub(super) fn parse_links(
     let parsed = f.field("links", form.or(default).none_if_invalid(), doc);
     let links = parsed.unwrap_or(LinkSpec::Simulated(LinkLayerSpec::FairLoss));
     if parsed.is_some() && !matches!(links, LinkSpec::Weaker(_)) {
-        let name = protocol.map_or("", |(entry, _)| entry.info().name);
+        let name = protocol.map_or("", |it| it.entry.info.name);
         if !links.guarantee().implies(required) {
             report_weak_links(f, span, name, required, links);
         }

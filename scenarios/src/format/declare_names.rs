@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::entry::ProtocolWithEntry;
+use super::entry::ConfiguredProtocol;
 use super::nodes::{NodeSet, nodes};
 use crate::syntax::context::Context;
 use crate::syntax::diagnostic::{Code, Diagnostic};
@@ -46,10 +46,10 @@ pub(super) fn parse_names(f: &mut Fields<'_>) {
 /// Defines a name for each node group of the protocol that `field` configures. Returns their total size.
 pub(super) fn define_groups(
     f: &Fields<'_>,
-    protocol: Option<&ProtocolWithEntry<'_>>,
+    protocol: Option<&ConfiguredProtocol>,
     field: &str,
 ) -> u32 {
-    let groups = protocol.into_iter().flat_map(|(_, it)| it.node_groups());
+    let groups = protocol.into_iter().flat_map(|it| it.roles.groups.clone());
     let mut total = 0;
     for (name, range) in groups.filter(|(_, range)| !range.is_empty()) {
         check_unused(f.cx, &name, f.span_of(field));

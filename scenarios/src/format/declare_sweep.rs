@@ -17,6 +17,7 @@ use crate::syntax::raw::{Entry, RawRon, ShallowValue};
 use crate::syntax::resolved::RonValue;
 use crate::syntax::scalars::text;
 use crate::syntax::source_span::SourceSpan;
+use sim_core::kernel::protocol_spec::Shorthand;
 use sim_core::kernel::time::SimDuration;
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -40,7 +41,10 @@ pub(super) fn parse_sweep(
 }
 
 fn parse_sweep_fields(f: &mut Fields<'_>, vocabulary: Option<&AssertionVocabulary<'_>>) -> Sweep {
-    let axes = parse_axes(f);
+    let axes = parse_axes(
+        f,
+        vocabulary.and_then(|it| it.configured.entry.info.shorthand),
+    );
     let zip = parse_zip(f, &axes);
     Sweep {
         condition: parse_condition(f),
@@ -58,7 +62,8 @@ fn parse_sweep_fields(f: &mut Fields<'_>, vocabulary: Option<&AssertionVocabular
     }
 }
 
-fn parse_axes(f: &mut Fields<'_>) -> Vec<SweepAxis> {
+/// Parses `vary`. `shorthand` is the top-level field that the protocol declares, if any.
+fn parse_axes(f: &mut Fields<'_>, shorthand: Option<Shorthand>) -> Vec<SweepAxis> {
     let doc = "Parameters or field paths (such as `network.loss`) to vary, with their values: `[4, 8, 16..=64]`, `0..=7`, `Lin(..)` or `Log(..)`";
     let node = f.take("vary", FieldType::required("map of axes").or("{}"), doc);
     let example = "{ \"n\": [4, 8, 16..=64] }";
@@ -90,7 +95,9 @@ fn parse_axes(f: &mut Fields<'_>) -> Vec<SweepAxis> {
     }
     let mut axes = Vec::new();
     for (name, span, raw) in raw_axes {
-        let known = can_vary(f.cx, &name, span);
+        let is_in_shorthand =
+            shorthand.is_some_and(|it| name.split(['.', '[']).next() == Some(it.field));
+        let known = is_in_shorthand || can_vary(f.cx, &name, span);
         let is_field = f.cx.params.borrow().get(&name).is_none();
         if let (Some(values), true) = (axis::parse_values(f.cx, raw, &name), known) {
             axes.push(SweepAxis {
@@ -105,9 +112,9 @@ fn parse_axes(f: &mut Fields<'_>) -> Vec<SweepAxis> {
 }
 
 /// The top-level fields that a sweep can vary, in whole or in part. Nested paths are validated when each point is read.
-const SWEEPABLE_FIELDS: [&str; 12] = [
-    "services", "names", "nodes", "topology", "routing", "network", "timing", "protocol", "links",
-    "workload", "faults", "stop",
+const SWEEPABLE_FIELDS: [&str; 11] = [
+    "names", "nodes", "topology", "routing", "network", "timing", "protocol", "links", "workload",
+    "faults", "stop",
 ];
 
 /// Returns whether `name` is a parameter or a field path. Reports an error if it is neither.

@@ -4,6 +4,7 @@ use super::declare_delay::{DISTRIBUTIONS, delay_distribution};
 use super::entry::ConfiguredProtocol;
 use super::nodes::{NodeSet, nodes};
 use super::scenario::{RequestInterval, RequestSchedule, Scenario, WorkloadEntry};
+use super::settings::with_words;
 use super::triggers::TriggerSpec;
 use crate::overlay::duration_from_nanos;
 use crate::syntax::choices::options;
@@ -16,80 +17,48 @@ use crate::syntax::raw::ShallowValue;
 use crate::syntax::resolved::RonValue;
 use crate::syntax::scalars::{flag, integer, number, positive_time, time, to_quoted_ron};
 use crate::syntax::source_span::SourceSpan;
-use crate::syntax::vocabulary::{NOTHING, Vocabulary, Word};
+use crate::syntax::vocabulary::{NOTHING, Vocabulary};
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::time::SimDuration;
 use sim_core::sim::Ramp;
 use std::ops::RangeInclusive;
 
-/// The descriptions of the built-in operations. The available operations depend on the protocol.
+/// The vocabulary of `do`, without its words, which come from the protocol's port.
 static OPERATIONS: Vocabulary = Vocabulary {
     noun: "operation",
     has_field_specific_arguments: true,
-    words: &[
-        Word::named("Multicast", "Send a message to the whole group"),
-        Word::named("Send", "Send a message to one node"),
-        Word::named("SendToAll", "Send a separate message to each node"),
-        Word::named("Propose", "Propose a value to be decided"),
-        Word::named("Write", "Write a value to the register"),
-        Word::named("Read", "Read the value of the register"),
-        Word::named("Append", "Append a command to the log"),
-        Word::named("Compact", "Compact the log into a snapshot"),
-        Word::named("Add", "Add a node to the membership"),
-        Word::named("Remove", "Remove a node from the membership"),
-        Word::named("TransferLeadership", "Make a node the leader"),
-        Word::named("Acquire", "Request the lease"),
-        Word::named("Release", "Release the lease before it expires"),
-        Word::named("Enter", "Request entry to the critical section"),
-        Word::named("Exit", "Exit the critical section early"),
-        Word::named(
-            "Call",
-            "Call a server, which should execute the request once",
-        ),
-        Word::named("Publish", "Publish a message to the broker"),
-        Word::named(
-            "Change",
-            "Change the producer's state and publish the change",
-        ),
-        Word::named(
-            "Replay",
-            "Make the broker redeliver the messages that it retains",
-        ),
-        Word::named(
-            "Retain",
-            "Publish an event that the broker retains for future subscribers",
-        ),
-        Word::named("Subscribe", "Subscribe to topics"),
-        Word::named("Unsubscribe", "Unsubscribe from topics"),
-    ],
     ..NOTHING
 };
 
 /// The description of the `do` field.
-const OPERATION_DOC: &str = "Operation to request. Operations depend on the protocol; for an example, see `stormglass explain Queue`.";
+const OPERATION_DOC: &str =
+    "Operation to request. Operations depend on the protocol; see `stormglass explain PROTOCOL`.";
 
 /// Parses the `do` field of a workload entry. Returns whether it succeeded.
-pub(super) fn parse_operation(
-    f: &mut Fields<'_>,
-    protocol: &mut Box<dyn ConfiguredProtocol>,
-) -> bool {
-    let names = protocol.operations().to_vec();
-    let operation = Constructor::new(names, Some(&OPERATIONS), |op| {
-        let known = protocol.read_operation(op);
-        if !known {
-            let title = format!("unsupported operation `{}`", sanitize_input(op.name()));
-            op.report(Diagnostic::error(Code::S102, op.span(), title));
-        }
-        known
-    });
+pub(super) fn parse_operation(f: &mut Fields<'_>, protocol: &mut ConfiguredProtocol) -> bool {
+    let choices = protocol.entry.operations;
+    let names: Vec<_> = choices.options.iter().map(|(name, _)| *name).collect();
+    let operation = Constructor::new(
+        names.clone(),
+        Some(with_words(&OPERATIONS, choices)),
+        |op| {
+            let Some(index) = names.iter().position(|name| *name == op.name()) else {
+                let title = format!("unsupported operation `{}`", sanitize_input(op.name()));
+                op.report(Diagnostic::error(Code::S102, op.span(), title));
+                return false;
+            };
+            protocol.spec.read_operation(index, op);
+            true
+        },
+    );
     f.field("do", operation.none_if_invalid(), OPERATION_DOC) == Some(true)
 }
 
-/// Parses the `workload` list. With `has_services`, an entry targets all nodes by default.
+/// Parses the `workload` list. With `has_shorthand`, an entry targets all nodes by default.
 pub(super) fn parse_workload(
     f: &mut Fields<'_>,
-    mut protocol: Option<&mut Box<dyn ConfiguredProtocol>>,
-    has_services: bool,
+    mut protocol: Option<&mut ConfiguredProtocol>,
+    has_shorthand: bool,
 ) -> Vec<WorkloadEntry> {
     let mut operations = 0;
     let entry = structure(|f| {
@@ -97,8 +66,8 @@ pub(super) fn parse_workload(
         let doc = "Number the repetitions to make each request unique: `hello`, `hello 2` and so on. Requires `every` or `rate`.";
         let is_numbered =
             !(f.has("every") || f.has("rate")) || f.field("numbered", flag().or(true), doc);
-        let doc = "Nodes that issue the request. A random set is sampled once for all repetitions. With `services`, defaults to `All`.";
-        let form = if has_services {
+        let doc = "Nodes that issue the request. A random set is sampled once for all repetitions. Defaults to `All` in a scenario without `protocol`.";
+        let form = if has_shorthand {
             nodes().or(NodeSet::All)
         } else {
             nodes()
@@ -106,7 +75,7 @@ pub(super) fn parse_workload(
         let node = f.field("node", form, doc);
         match &mut protocol {
             Some(protocol) if !f.is_describing() => {
-                warn_if_no_node_accepts(f, protocol.as_ref(), &node);
+                warn_if_no_node_accepts(f, protocol, &node);
                 operations += usize::from(parse_operation(f, protocol));
             }
             // The operation cannot be validated without a protocol.
@@ -134,7 +103,7 @@ pub(super) fn parse_workload(
 }
 
 /// Warns if a workload entry targets only nodes that do not accept requests.
-fn warn_if_no_node_accepts(f: &mut Fields<'_>, protocol: &dyn ConfiguredProtocol, node: &NodeSet) {
+fn warn_if_no_node_accepts(f: &mut Fields<'_>, protocol: &ConfiguredProtocol, node: &NodeSet) {
     let nodes =
         f.cx.cluster_size
             .borrow()
@@ -142,7 +111,7 @@ fn warn_if_no_node_accepts(f: &mut Fields<'_>, protocol: &dyn ConfiguredProtocol
             .map_or(1, |total| total.nodes);
     let static_ranges = node.static_ranges(nodes).filter(|_| !f.is_describing());
     let accepts = |(first, last): (u32, u32)| {
-        (first..=last).any(|node| protocol.accepts_requests(NodeId(node)))
+        (first..=last).any(|node| protocol.roles.accepts_requests(NodeId(node)))
     };
     if static_ranges.is_some_and(|ranges| !ranges.into_iter().any(accepts)) {
         let diagnostic = Diagnostic::warning(
@@ -155,17 +124,17 @@ fn warn_if_no_node_accepts(f: &mut Fields<'_>, protocol: &dyn ConfiguredProtocol
 }
 
 /// Describes the role of each node in a cluster of size `nodes`, and names the role that accepts requests.
-fn describe_roles(protocol: &dyn ConfiguredProtocol, nodes: u32) -> String {
+fn describe_roles(protocol: &ConfiguredProtocol, nodes: u32) -> String {
     // Group consecutive nodes that have the same role.
     let mut groups: Vec<(&str, u32, u32)> = Vec::new();
     let mut accepting_role = None;
     for node in 0..nodes {
-        let role = protocol.role(NodeId(node));
+        let role = protocol.roles.of(NodeId(node));
         match groups.last_mut() {
             Some((known, _, last)) if *known == role => *last = node,
             _ => groups.push((role, node, node)),
         }
-        if protocol.accepts_requests(NodeId(node)) {
+        if protocol.roles.accepts_requests(NodeId(node)) {
             accepting_role = Some(role);
         }
     }

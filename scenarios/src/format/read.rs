@@ -44,7 +44,7 @@ pub fn read(
     sources: &Sources,
     file: SourceId,
     overrides: &Overrides,
-    registry: &[&dyn RegistryEntry],
+    registry: &[RegistryEntry],
 ) -> ReadResult {
     let selected_variant = overrides
         .variant
@@ -60,7 +60,7 @@ pub(crate) fn read_tree(
     sources: &Sources,
     path: &str,
     tree: &RonValue,
-    registry: &[&dyn RegistryEntry],
+    registry: &[RegistryEntry],
 ) -> Option<Scenario> {
     let mut sources = sources.clone();
     let file = sources.add(path, tree.without_defaults().to_line());
@@ -93,7 +93,7 @@ pub fn validate(
     sources: &Sources,
     file: SourceId,
     overrides: &Overrides,
-    registry: &[&dyn RegistryEntry],
+    registry: &[RegistryEntry],
 ) -> Vec<Diagnostic> {
     let ReadResult {
         mut diagnostics,
@@ -122,7 +122,7 @@ pub fn validate(
 
 /// Returns the documentation of every scenario field, including the parameters and operations of each protocol.
 #[must_use]
-pub fn describe(registry: &[&dyn RegistryEntry]) -> Vec<FieldDoc> {
+pub fn describe(registry: &[RegistryEntry]) -> Vec<FieldDoc> {
     let mut sources = Sources::new();
     let source = sources.add("", "");
     let cx = Context::new(&sources, source, true);
@@ -179,7 +179,7 @@ fn read_variant(
     sources: &Sources,
     file: SourceId,
     overrides: &Overrides,
-    registry: &[&dyn RegistryEntry],
+    registry: &[RegistryEntry],
     selected_variant: Option<(&str, SourceSpan)>,
 ) -> ReadResult {
     let cx = Context::new(sources, file, false);
@@ -216,7 +216,7 @@ fn read_variant(
 
 /// Reports an error if the scenario is inside an unpacked bundle and would start a program without the user's consent.
 fn reject_bundled_program(cx: &Context<'_>, scenario: &Scenario, span: SourceSpan) {
-    let Some(program) = scenario.protocol.external_program() else {
+    let Some(program) = scenario.protocol.hosting.program.as_ref() else {
         return;
     };
     let directory = std::path::absolute(cx.directory().join(".")).unwrap_or_default();
@@ -236,7 +236,7 @@ fn read_scenario<'s>(
     raw: RawRon<'s>,
     variants: &[(Variant, Vec<OwnedOverride<'s>>)],
     overrides: &Overrides,
-    registry: &[&dyn RegistryEntry],
+    registry: &[RegistryEntry],
     selected_variant: Option<(&str, SourceSpan)>,
 ) -> Option<Scenario> {
     let mut sets = Vec::new();

@@ -20,6 +20,7 @@ use crate::syntax::variation::FreeSetting;
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::overlay::Overlay;
 use sim_core::kernel::property::Metric;
+use sim_core::kernel::protocol_spec::FaultAssumptions;
 use sim_core::kernel::random::Delay;
 use sim_core::kernel::time::SimDuration;
 use sim_core::sim::{Interleaving, Ramp};
@@ -56,7 +57,7 @@ pub struct Scenario {
     /// The timing model.
     pub timing: Timing,
     /// The protocol with its parameters and the operations of the workload.
-    pub protocol: Box<dyn ConfiguredProtocol>,
+    pub protocol: ConfiguredProtocol,
     /// The name of the protocol, such as `EagerMulticast`.
     pub protocol_name: &'static str,
     /// The protocol and all its parameters, in scenario syntax.
@@ -110,10 +111,17 @@ pub struct FieldSpans {
 pub type BundledFile = (String, Vec<u8>);
 
 impl Scenario {
+    /// Returns the faults that the protocol tolerates in this cluster.
+    #[must_use]
+    pub fn fault_assumptions(&self) -> FaultAssumptions {
+        self.protocol.spec.fault_assumptions(self.nodes)
+    }
+
     /// Returns the number of nodes that faults can affect. They precede the node that is exempt from faults, if any.
     pub(crate) fn faultable_nodes(&self) -> u32 {
         self.protocol
-            .fault_exempt_node()
+            .roles
+            .fault_exempt
             .map_or(self.nodes, |node| node.0)
     }
 
@@ -121,7 +129,7 @@ impl Scenario {
     /// none has a name and all have the same role.
     #[must_use]
     pub fn roles(&self) -> Vec<String> {
-        let role = |node| self.protocol.role(NodeId(node));
+        let role = |node| self.protocol.roles.of(NodeId(node));
         let has_roles = (1..self.nodes).any(|node| role(node) != role(0));
         if self.names.sets().next().is_none() && !has_roles {
             return Vec::new();
@@ -247,8 +255,8 @@ impl Scenario {
         let enabled = self.expect.iter().filter(|it| it.is_enabled());
         let asserted = enabled.filter_map(|it| it.kind.metric());
         let used = self.measure.iter().map(String::as_str).chain(asserted);
-        let mut metrics = self.protocol.metrics();
-        for metric in used.filter_map(|name| labeled_metric(&*self.protocol, name)?.ok()) {
+        let mut metrics = self.protocol.entry.metrics.clone();
+        for metric in used.filter_map(|name| labeled_metric(&self.protocol, name)?.ok()) {
             if !metrics.contains(&metric) {
                 metrics.push(metric);
             }
@@ -263,9 +271,9 @@ impl Scenario {
     /// Returns an error message if the expression is invalid.
     pub fn parse_metric(&self, text: &str) -> Result<(MetricExpr, MetricInfo), String> {
         let text = canonical_name(text);
-        let labeled = |name| labeled_metric(&*self.protocol, name);
+        let labeled = |name| labeled_metric(&self.protocol, name);
         let labeled = labeled(&text).or_else(|| labeled(split_label(&text).1?));
-        let mut metrics = self.protocol.metrics();
+        let mut metrics = self.protocol.entry.metrics.clone();
         metrics.extend(labeled.transpose().map_err(|error| error.to_message())?);
         MetricExpr::parse(&text, &available_metrics(metrics).collect::<Vec<_>>())
     }

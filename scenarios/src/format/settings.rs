@@ -342,23 +342,24 @@ fn locate(fields: &Fields<'_>, location: Location) -> SourceSpan {
     }
 }
 
-/// Returns the vocabulary that describes `choices`, if they have an example. Vocabularies are compared by address, so
-/// each one is created once.
+/// Returns the vocabulary that describes `choices`, if they have an example.
 fn vocabulary(choices: &'static Choices) -> Option<&'static Vocabulary> {
+    Some(with_words(&Vocabulary::new(choices.example?, &[]), choices))
+}
+
+/// Returns `template` with the words of `choices`. Vocabularies are compared by address, so each one is created once.
+pub(super) fn with_words(template: &Vocabulary, choices: &'static Choices) -> &'static Vocabulary {
     static KNOWN: Mutex<Vec<(&Choices, &Vocabulary)>> = Mutex::new(Vec::new());
-    let example = choices.example?;
     let mut known = KNOWN.lock().unwrap_or_else(PoisonError::into_inner);
     if let Some((_, vocabulary)) = known.iter().find(|(other, _)| *other == choices) {
-        return Some(vocabulary);
+        return vocabulary;
     }
     let words = choices
         .options
         .iter()
         .map(|(name, text)| Word::named(name, text));
-    let vocabulary: &Vocabulary = Box::leak(Box::new(Vocabulary::new(
-        example,
-        words.collect::<Vec<_>>().leak(),
-    )));
+    let words = words.collect::<Vec<_>>().leak();
+    let vocabulary: &Vocabulary = Box::leak(Box::new(Vocabulary { words, ..*template }));
     known.push((choices, vocabulary));
-    Some(vocabulary)
+    vocabulary
 }

@@ -9,8 +9,8 @@ mod models;
 mod operations;
 
 use serde_json::Value;
-use spec::rpc::Service;
-use spec::rpc::property::{
+use spec::linearizability::SequentialSpec;
+use spec::linearizability::{
     IllegalResponse, Operation, Response, STEPS, STEPS_PER_CALL, Verdict, check_within,
 };
 
@@ -179,7 +179,7 @@ type KeyResult = (Option<Counterexample>, bool);
 
 /// Checks the operations on one key. Returns a counterexample, if any, and whether the search finished within its
 /// limits.
-fn check_key<S: models::SequentialSpec>(
+fn check_key<S: models::HistoryModel>(
     key: &str,
     calls: &[Call],
     options: &Options,
@@ -247,7 +247,7 @@ fn unwritten_value(calls: &[Call], culprit: &Call) -> Option<String> {
 /// Maximum number of related operations in a counterexample.
 const CONTEXT_MAX: usize = 12;
 
-fn counterexample<S: Service>(
+fn counterexample<S: SequentialSpec>(
     key: &str,
     calls: &[Call],
     history: &[Operation<S>],

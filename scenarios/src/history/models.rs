@@ -6,7 +6,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use sim_core::kernel::time::LocalTime;
-use spec::rpc::Service;
+use spec::linearizability::SequentialSpec;
 
 /// The data type that the operations of a history act on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -82,7 +82,7 @@ impl Function {
 }
 
 /// A sequential specification that histories can be checked against.
-pub(super) trait SequentialSpec: Service {
+pub(super) trait HistoryModel: SequentialSpec {
     /// Converts `function` to a request. `function` must be one that [`Function::parse`] returned for this model.
     fn request(function: &Function) -> Self::Request;
 
@@ -135,7 +135,7 @@ impl_display!(RegisterReply {
     RegisterReply::Mismatch => ("not set"),
 });
 
-impl Service for Register {
+impl SequentialSpec for Register {
     type Request = RegisterRequest;
     type Reply = RegisterReply;
     type State = Option<String>;
@@ -160,7 +160,7 @@ impl Service for Register {
     }
 }
 
-impl SequentialSpec for Register {
+impl HistoryModel for Register {
     fn request(function: &Function) -> RegisterRequest {
         match function.clone() {
             Function::Write(value) => RegisterRequest::Write(value),
@@ -204,7 +204,7 @@ impl_display!(QueueReply {
     QueueReply::Value(value) => ("{value}"),
 });
 
-impl Service for Queue {
+impl SequentialSpec for Queue {
     type Request = QueueRequest;
     type Reply = QueueReply;
     type State = VecDeque<String>;
@@ -231,7 +231,7 @@ impl Service for Queue {
     }
 }
 
-impl SequentialSpec for Queue {
+impl HistoryModel for Queue {
     fn request(function: &Function) -> QueueRequest {
         match function {
             Function::Enqueue(value) => QueueRequest::Enqueue(value.clone()),
@@ -275,7 +275,7 @@ impl_display!(MutexReply {
     MutexReply::NotHeld => ("not held"),
 });
 
-impl Service for Mutex {
+impl SequentialSpec for Mutex {
     type Request = MutexRequest;
     type Reply = MutexReply;
     /// Whether the mutex is held.
@@ -295,7 +295,7 @@ impl Service for Mutex {
     }
 }
 
-impl SequentialSpec for Mutex {
+impl HistoryModel for Mutex {
     fn request(function: &Function) -> MutexRequest {
         match function {
             Function::Acquire => MutexRequest::Acquire,
@@ -343,7 +343,7 @@ impl_display!(SetReply {
     SetReply::Elements(elements) => ("{{{}}}", elements.join(" ")),
 });
 
-impl Service for Set {
+impl SequentialSpec for Set {
     type Request = SetRequest;
     type Reply = SetReply;
     type State = BTreeSet<String>;
@@ -362,7 +362,7 @@ impl Service for Set {
     }
 }
 
-impl SequentialSpec for Set {
+impl HistoryModel for Set {
     fn request(function: &Function) -> SetRequest {
         match function {
             Function::Add(element) => SetRequest::Add(element.clone()),

@@ -5,8 +5,11 @@ use std::sync::{Mutex, PoisonError};
 
 use sim_core::kernel::property::Metric;
 
-use crate::format::{Code, ConfiguredProtocol, Diagnostic, SourceSpan, closest_match};
+use super::{MetricValue, Metrics};
+use crate::format::{Code, ConfiguredProtocol, Diagnostic, SourceSpan, Statistic, closest_match};
 use crate::syntax::message_text::{join_names_or_none, sanitize_input};
+use sim_core::kernel::protocol_spec::LabeledValues;
+use sim_core::kernel::time::SimDuration;
 
 /// The number of times that a mark was emitted. The label is the name of the mark, as in `count(election)`.
 pub const MARK_COUNT: Metric = Metric::number("count", "number of times that a mark was emitted");
@@ -35,7 +38,7 @@ pub fn canonical_name(text: &str) -> String {
 /// Returns the metric `base(label)`, which has the kind and the windowing of `base`. Returns `None` if `text` has no
 /// label or `base` is not a metric of the protocol.
 pub(crate) fn labeled_metric(
-    protocol: &dyn ConfiguredProtocol,
+    protocol: &ConfiguredProtocol,
     text: &str,
 ) -> Option<Result<Metric, UnknownLabel>> {
     let name = canonical_name(text);
@@ -44,11 +47,22 @@ pub(crate) fn labeled_metric(
     let (metric, labels) = if base == MARK_COUNT.name {
         (
             MARK_COUNT,
-            protocol.marks().into_iter().map(str::to_owned).collect(),
+            protocol
+                .entry
+                .mark_names()
+                .into_iter()
+                .map(str::to_owned)
+                .collect::<Vec<_>>(),
         )
     } else {
-        let metric = protocol.metrics().into_iter().find(|it| it.name == base)?;
-        (metric, protocol.metric_labels(base))
+        let metric = protocol
+            .entry
+            .metrics
+            .clone()
+            .into_iter()
+            .find(|it| it.name == base)?;
+        let labels = protocol.instrumentation.labels.iter();
+        (metric, labels.flat_map(|it| it.labels(base)).collect())
     };
     let base = metric.name;
     Some(match labels.contains(&label) {
@@ -124,5 +138,26 @@ impl UnknownLabel {
     fn suggestion(&self) -> Option<String> {
         let label = closest_match(&self.label, self.labels.iter().map(String::as_str))?;
         Some(format!("{}({label})", self.base))
+    }
+}
+
+impl LabeledValues for Metrics {
+    fn seconds(&self) -> f64 {
+        MetricValue::Integer(self.virtual_time_ns).to_f64() / 1e9
+    }
+
+    fn value(&self, metric: &str, label: &str) -> Option<f64> {
+        self.get(&format!("{metric}({label})"))
+            .map(MetricValue::to_f64)
+    }
+
+    fn percentile(&self, metric: &str, label: &str, permille: u16) -> Option<SimDuration> {
+        match self.statistic(
+            &format!("{metric}({label})"),
+            Statistic::Percentile(permille),
+        )? {
+            MetricValue::Integer(nanos) => Some(SimDuration::from_nanos(nanos)),
+            _ => None,
+        }
     }
 }

@@ -202,7 +202,7 @@ pub(super) fn evaluate(
                     if result.is_violation() && !is_upper_bound {
                         result
                             .explanation
-                            .extend(breakdown::break_down_failed_calls(&metrics, &expr.metric));
+                            .extend(breakdown::break_down_shortfall(&metrics, &expr.metric));
                     }
                     if result.is_violation() {
                         attribute_to_mark(&mut result, &metrics, *comparison, *bound);
@@ -301,18 +301,21 @@ fn check_recovery(
         let detail = "no fault ended during this run";
         return (AssertionStatus::NotExercised, detail.to_owned());
     };
+    let mut declared = scenario.protocol.entry.metrics.iter();
+    let backlog = declared.find_map(|it| Some((it.name, it.completions?)));
     let mut last_unhealthy = None;
     let (mut has_sample, mut last_checked) = (false, repair.at);
     let length = SimDuration::from_nanos(within.as_nanos() / 10);
     for (at, metrics) in time_series.windows(repair.at, length) {
         let count = |name| metrics.get(name).map(MetricValue::to_f64);
         let value = metrics.evaluate(term);
-        let is_stalled = match count("pending_calls") {
-            Some(pending) => pending > 0.0 && count("completed_calls") == Some(0.0),
-            // This port has no `pending_calls` metric, so treat its requests as pending until the metric has its first
-            // sample.
-            None => value.is_none() && !has_sample && count("requests") > Some(0.0),
-        };
+        let is_stalled =
+            match backlog.and_then(|(pending, completed)| count(pending).zip(count(completed))) {
+                Some((pending, completed)) => pending > 0.0 && completed == 0.0,
+                // This port does not count pending operations, so treat its requests as pending until the metric has its first
+                // sample.
+                None => value.is_none() && !has_sample && count("requests") > Some(0.0),
+            };
         // The last window may be too short for anything to complete.
         if is_stalled && metrics.virtual_time_ns >= length.as_nanos() {
             (last_unhealthy, last_checked) = (Some(at), at);
@@ -443,8 +446,7 @@ fn check_property(
     verdict: Option<&sim_core::sim::PropertyVerdict>,
 ) -> AssertionResult {
     let mut result = empty_result(assertion, kind, name);
-    let properties = scenario.protocol.properties();
-    if let Some(info) = properties.iter().find(|info| info.name == name) {
+    if let Some(info) = scenario.protocol.entry.property(name) {
         (result.label, result.definition) = (info.number, info.description);
     }
     result.expects_violation = scenario
@@ -457,7 +459,11 @@ fn check_property(
     let blocked_forgery;
     let check_result = match &verdict.result {
         property::CheckResult::NotExercised
-            if scenario.protocol.authenticity_properties().contains(&name)
+            if scenario
+                .protocol
+                .entry
+                .property(name)
+                .is_some_and(|it| it.detects_forgery)
                 && has_blocked_forgery(scenario, outcome) =>
         {
             blocked_forgery =

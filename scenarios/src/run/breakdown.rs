@@ -4,7 +4,6 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use sim_core::kernel::id::NodeId;
-use spec::rpc::property::Availability;
 
 use super::ExplanationStep;
 use crate::metrics::{MetricValue, Metrics};
@@ -14,16 +13,17 @@ pub(super) fn break_down_count(metrics: &Metrics, metric: &str) -> Option<Explan
     by_message_kind(metrics, metric).or_else(|| by_node_pair(metrics, metric))
 }
 
-/// Lists the unsuccessful calls by outcome. Returns `None` unless `metric` is `success_ratio`.
-pub(super) fn break_down_failed_calls(metrics: &Metrics, metric: &str) -> Option<ExplanationStep> {
+/// Lists the nonzero counts in the breakdown that a port declares for `metric`.
+pub(super) fn break_down_shortfall(metrics: &Metrics, metric: &str) -> Option<ExplanationStep> {
     let part = |name: &&str| {
         let count = metrics
             .get(name)
             .filter(|it| *it != MetricValue::Integer(0))?;
         Some(format!("{name} {count}"))
     };
-    let parts: Vec<String> = Availability::FAILURES.iter().filter_map(part).collect();
-    (metric == "success_ratio" && !parts.is_empty()).then(|| step_without_event(parts.join(", ")))
+    let metric = metrics.port_metrics.iter().find(|it| it.name == metric)?;
+    let parts: Vec<String> = metric.breakdown.iter().filter_map(part).collect();
+    (!parts.is_empty()).then(|| step_without_event(parts.join(", ")))
 }
 
 /// Maximum number of message kinds that are listed individually.

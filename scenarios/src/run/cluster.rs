@@ -107,18 +107,21 @@ pub(super) fn checks_and_metrics(scenario: &Scenario) -> MonitorConfig {
         within,
         scope: scenario.expect[index].scope.clone(),
     });
-    let metrics = scenario.port_metrics().into_iter();
+    let mut requested: Vec<Metric> = scenario.port_metrics();
     let mut assertions = scenario.expect.iter();
     let checks_recovery =
         assertions.any(|assertion| matches!(assertion.kind, AssertionKind::Recovery { .. }));
-    let requested: Vec<Metric> = metrics
-        .filter(|metric| {
-            scenario.uses_metric(metric.name)
-                || checks_recovery && metric.name == "pending_calls"
-                // The explanation of a low ratio lists the failed calls by outcome.
-                || metric.name == "unknown_calls" && scenario.uses_metric("success_ratio")
-        })
-        .collect();
+    let mut names = Vec::new();
+    for metric in &requested {
+        if scenario.uses_metric(metric.name) {
+            names.push(metric.name);
+            names.extend(metric.breakdown);
+        }
+        if let Some(completions) = metric.completions.filter(|_| checks_recovery) {
+            names.extend([metric.name, completions]);
+        }
+    }
+    requested.retain(|metric| names.contains(&metric.name));
     MonitorConfig {
         gauges: requested
             .iter()
@@ -127,7 +130,7 @@ pub(super) fn checks_and_metrics(scenario: &Scenario) -> MonitorConfig {
         properties: properties.collect(),
         metrics: requested.iter().map(|metric| metric.name).collect(),
         overlay: scenario.overlay.clone(),
-        period: scenario.protocol.round_duration(),
+        period: scenario.protocol.instrumentation.round_duration,
     }
 }
 
@@ -135,7 +138,7 @@ pub(super) fn checks_and_metrics(scenario: &Scenario) -> MonitorConfig {
 pub(crate) fn property_assertions(
     scenario: &Scenario,
 ) -> impl Iterator<Item = (usize, &str, SimDuration)> {
-    let properties = scenario.protocol.properties();
+    let properties = scenario.protocol.entry.properties.clone();
     let is_property = move |name: &str| properties.iter().any(|info| info.name == name);
     let requested = scenario
         .expect

@@ -82,10 +82,10 @@ fn why_outside_model(
         "the crash-recovery model assumes that stable storage survives a crash";
     let protocol = &scenario.protocol;
     // A program does not declare its fault model.
-    if protocol.external_program().is_some() {
+    if protocol.hosting.program.is_some() {
         return None;
     }
-    let (model, counters) = (protocol.fault_model(), &outcome.counters);
+    let (model, counters) = (protocol.entry.info.fault_model, &outcome.counters);
     let restart = |loses_storage: bool| match model {
         FaultModel::CrashStop => {
             Some("its fault model is crash-stop, in which a node never restarts")
@@ -145,5 +145,8 @@ fn why_outside_model(
             return None;
         }
     };
-    protocol.exclusion_reason(family).or(reason)
+    scenario
+        .fault_assumptions()
+        .exclusion_reason(family)
+        .or(reason)
 }

@@ -36,7 +36,7 @@ pub(super) fn real_time_limitations(scenario: &Scenario, separate_processes: boo
     if !separate_processes {
         return messages;
     }
-    let invariants = scenario.protocol.invariants();
+    let invariants = scenario.protocol.entry.invariants.clone();
     for assertion in &scenario.expect {
         if let AssertionKind::Always { property } = &assertion.kind
             && invariants.contains(&property.as_str())

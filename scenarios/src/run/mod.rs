@@ -13,11 +13,11 @@ mod distributed;
 mod explain;
 mod fault_notes;
 mod limitations;
+mod metric_explanations;
 mod plan;
 mod playback;
 mod replications;
 mod simulate;
-mod spans;
 mod time_series;
 mod uncertainty;
 
@@ -26,7 +26,7 @@ use std::ops::DerefMut;
 
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::property::{Moment, RunEnd};
-use sim_core::kernel::time::SimTime;
+pub use sim_core::kernel::time::format_instant;
 use sim_core::sim::{
     AnyEngine, CurrentActivity, InstanceConfig, MarkCount, Setup, SimOutcome, StopReason,
 };
@@ -223,7 +223,7 @@ pub fn real_time_engine(
 ) -> Box<AnyEngine<'static>> {
     // The keys of the link layer need not be secret, because the transport authenticates the sender of every message.
     let keys = keys_from_seed(scenario.seed);
-    let mut engine = scenario.protocol.build_engine(Experiment {
+    let mut engine = scenario.protocol.spec.build_engine(Experiment {
         instance: Some(instance),
         history,
         ..build_cluster(scenario, LatencyMode::Configured, keys)
@@ -250,7 +250,7 @@ pub fn record_history(scenario: &Scenario) -> (Vec<RecordedObservation>, RunEnd)
             )
         };
         let end = experiment.recorded_end.clone();
-        scenario.protocol.build_engine(experiment).run();
+        scenario.protocol.spec.build_engine(experiment).run();
         (
             history.take(),
             end.take().expect("the run should have ended"),
@@ -276,7 +276,7 @@ fn run_on<'s>(
         engine.skip_recovery_times();
     }
     // A run that cannot be repeated is recorded in memory, so that its violations can be explained.
-    let is_reproducible = scenario.protocol.is_reproducible();
+    let is_reproducible = scenario.protocol.hosting.is_reproducible();
     let (sink, deferred_sink) = match is_reproducible {
         true => (sink, None),
         false => (None, sink),
@@ -324,7 +324,7 @@ fn run_on<'s>(
     let time_series = sampler.finish(scenario, metrics);
     let mut assertions = evaluate_assertions(scenario, &outcome, &time_series, panicked.as_ref());
     if !options.skip_explanations && divergence.is_none() && !has_timed_out {
-        spans::explain(scenario, outcome.end_time, &mut assertions);
+        metric_explanations::explain(scenario, outcome.end_time, &mut assertions);
         divergence = explain(scenario, &outcome, &mut assertions, panicked.as_mut()).err();
     }
     let evaluation = Evaluation {
@@ -479,7 +479,7 @@ fn substitute_names(
 
 /// Checks whether more nodes were faulty than the protocol tolerates. Scenarios that expect a violation are exempt.
 fn too_many_faulty(scenario: &Scenario, outcome: &SimOutcome) -> Option<TooManyFaulty> {
-    let tolerance = scenario.protocol.fault_tolerance(scenario.nodes)?;
+    let tolerance = scenario.fault_assumptions().tolerance?;
     let faulty = plan::faulty_nodes(scenario, outcome);
     let has_essential_node_failed = faulty.iter().any(|node| !tolerance.may_fail(*node));
     let faulty = u32::try_from(faulty.len()).unwrap_or(u32::MAX);
@@ -504,7 +504,7 @@ fn explain(
     if !assertions.iter().any(is_explainable) && panicked.is_none() {
         return Ok(());
     }
-    let is_reproducible = scenario.protocol.is_reproducible();
+    let is_reproducible = scenario.protocol.hosting.is_reproducible();
     let explain_from_trace = |trace: &Trace, last_known, assertions: &mut [AssertionResult]| {
         explain::explain(scenario, (trace, last_known), &outcome.faults, assertions);
         for result in assertions.iter_mut().filter(|_| is_reproducible) {
@@ -631,15 +631,5 @@ fn describe_divergence(
     RunDivergence {
         lines: [line(a, a.events.get(index)), line(b, b.events.get(index))],
         fingerprints,
-    }
-}
-
-/// Formats an instant of virtual time. Times below one second are in milliseconds (`5.795ms`), and later times are in
-/// seconds (`44.127s`).
-#[must_use]
-pub fn format_instant(at: SimTime) -> String {
-    match at.as_nanos() / 1_000_000 {
-        0..1_000 => format!("{at}ms"),
-        millis => format!("{}.{:03}s", millis / 1_000, millis % 1_000),
     }
 }

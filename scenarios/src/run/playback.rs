@@ -65,7 +65,7 @@ pub struct StateChange {
 /// the run cannot be repeated.
 #[must_use]
 pub fn playback(scenario: &Scenario) -> Option<Playback> {
-    if !scenario.protocol.is_reproducible() {
+    if !scenario.protocol.hosting.is_reproducible() {
         return None;
     }
     let outcome = rerun(

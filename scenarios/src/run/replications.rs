@@ -70,7 +70,7 @@ impl Replications {
             ..RunOptions::default()
         };
         // Such a run needs its own thread, and an engine cannot move between threads.
-        if self.scenario.protocol.interposer().is_some() {
+        if self.scenario.protocol.hosting.interposer.is_some() {
             return super::run(&self.scenario, options);
         }
         let (roles, mut engine) = self.reuse_engine().unwrap_or_else(|| self.build_engine());
@@ -110,6 +110,6 @@ impl Replications {
             job_nodes: job_nodes.collect(),
             expects_duplicates: experiment.may_duplicate,
         };
-        (roles, self.scenario.protocol.build_engine(experiment))
+        (roles, self.scenario.protocol.spec.build_engine(experiment))
     }
 }

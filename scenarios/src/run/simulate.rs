@@ -65,7 +65,7 @@ pub fn is_simulating() -> bool {
 /// Calls `work`, which builds and runs one engine. If the protocol has an interposer, the call happens on a new thread,
 /// so that the run does not inherit thread-local state such as that of `thread_rng`.
 pub(super) fn isolated<T: Send>(scenario: &Scenario, work: impl FnOnce() -> T + Send) -> T {
-    let Some(interposer) = scenario.protocol.interposer() else {
+    let Some(interposer) = scenario.protocol.hosting.interposer else {
         return work();
     };
     #[expect(
@@ -153,7 +153,7 @@ pub(super) struct SimulationResult {
 pub(super) fn build_engine<'s>(scenario: &Scenario) -> Box<AnyEngine<'s>> {
     let keys = keys_from_seed(scenario.seed);
     let cluster = build_cluster(scenario, LatencyMode::Configured, keys);
-    scenario.protocol.build_engine(cluster)
+    scenario.protocol.spec.build_engine(cluster)
 }
 
 /// Simulates the scenario on a new engine after `adjust` has modified the setup, without taking metric snapshots.
@@ -166,7 +166,7 @@ pub(super) fn rerun(
     isolated(scenario, || {
         let mut experiment = build_cluster(scenario, latency, keys_from_seed(scenario.seed));
         adjust(&mut experiment.setup);
-        let mut engine = scenario.protocol.build_engine(experiment);
+        let mut engine = scenario.protocol.spec.build_engine(experiment);
         let recording = recording.map(|options| (options, None));
         let sampler = MetricSampler::default();
         simulate(&mut engine, scenario, recording, None, sampler).outcome
@@ -181,7 +181,7 @@ pub(crate) fn explore_engine(
     bounds: Bounds,
     progress: &mut dyn FnMut(ExplorationProgress) -> ControlFlow<()>,
 ) -> Result<Result<Exploration, ExploreError>, u64> {
-    if scenario.protocol.is_opaque() {
+    if scenario.protocol.entry.is_opaque {
         return Ok(Err(ExploreError::OpaqueState));
     }
     let mut experiment = build_cluster(
@@ -198,7 +198,7 @@ pub(crate) fn explore_engine(
     {
         property.within = SimDuration::MAX;
     }
-    let mut engine = scenario.protocol.build_engine(experiment);
+    let mut engine = scenario.protocol.spec.build_engine(experiment);
     IS_SIMULATING.set(true);
     let has_panicked = from > 0 && catch_unwind(AssertUnwindSafe(|| engine.run_to(from))).is_err();
     let last_event = engine.position().event;
@@ -257,7 +257,7 @@ fn check_declarations(scenario: &Scenario, outcome: &SimOutcome) -> Option<Proto
     if !cfg!(debug_assertions) {
         return None;
     }
-    let marks = scenario.protocol.marks();
+    let marks = scenario.protocol.entry.mark_names();
     let mut recorded = outcome.marks.iter();
     if let Some((name, mark)) = recorded.find(|(name, _)| !marks.contains(name)) {
         let message = format!(

@@ -100,7 +100,7 @@ impl Chaos {
         let is_authenticated = scenario.links.is_authenticated();
         // A protocol guarantees nothing under message loss if its links are weaker than it requires.
         let may_lose = !matches!(scenario.links, LinkSpec::Weaker(_));
-        let tolerance = scenario.protocol.fault_tolerance(scenario.nodes);
+        let tolerance = scenario.fault_assumptions().tolerance;
         let nodes = scenario.faultable_nodes();
         let declared_max_faulty =
             tolerance.map_or(nodes.saturating_sub(1), |tolerance| tolerance.max_faulty);
@@ -111,10 +111,10 @@ impl Chaos {
         let overrides_tolerance = faulty.is_some();
         // A protocol that persists state is assumed to support restarts, even if it does not declare the
         // crash-recovery model.
-        let recovers =
-            scenario.protocol.fault_model() == FaultModel::CrashRecovery || counters.writes > 0;
+        let recovers = scenario.protocol.entry.info.fault_model == FaultModel::CrashRecovery
+            || counters.writes > 0;
         let loses_messages_at_restart = scenario.links.is_tcp()
-            && scenario.protocol.required_links() != LinkGuarantee::FairLoss;
+            && scenario.protocol.entry.required_links != LinkGuarantee::FairLoss;
         let skip_reason = |family: FaultFamily| match family {
             FaultFamily::Crashes | FaultFamily::Byzantine if faulty == Some(0) => {
                 Some("`faulty` is 0")
@@ -134,8 +134,13 @@ impl Chaos {
                 Some("the protocol does not write to disk")
             }
             _ if overrides_tolerance => None,
-            _ if !settings.is_explicit && scenario.protocol.exclusion_reason(family).is_some() => {
-                scenario.protocol.exclusion_reason(family)
+            _ if !settings.is_explicit
+                && scenario
+                    .fault_assumptions()
+                    .exclusion_reason(family)
+                    .is_some() =>
+            {
+                scenario.fault_assumptions().exclusion_reason(family)
             }
             FaultFamily::Restarts if !recovers && !settings.is_explicit => Some(
                 "the protocol does not declare the crash-recovery model (`--chaos restarts` injects them anyway)",
@@ -161,7 +166,7 @@ impl Chaos {
         }
         let (mut timers, messages) = profile.into_timers_and_messages();
         // The timers of a program include those of its runtime and its clients, so they reveal no time scale.
-        if scenario.protocol.external_program().is_some() {
+        if scenario.protocol.hosting.program.is_some() {
             timers.clear();
         }
         let horizon = SimDuration::from_nanos(baseline.metrics.virtual_time_ns.max(1_000_000));
@@ -176,10 +181,10 @@ impl Chaos {
             max_latency.map_or(SimDuration::ZERO, |distribution| distribution.upper_bound());
         let mut marks: Vec<&'static str> = baseline.marks.keys().copied().collect();
         // The parser rejects a trigger on an undeclared mark.
-        let declared_marks = scenario.protocol.marks();
+        let declared_marks = scenario.protocol.entry.mark_names();
         marks.retain(|mark| declared_marks.contains(mark));
         let baseline_kinds: Vec<&str> = counters.kinds.iter().map(|(kind, _)| kind).collect();
-        let mut kinds = scenario.protocol.message_kinds();
+        let mut kinds = scenario.protocol.entry.message_kinds();
         // Triggers on the segments of TCP would be wasted in a scenario that has no connections.
         if let Some(kinds) = kinds.as_mut().filter(|_| !baseline_kinds.contains(&"Syn")) {
             let segments = message_kinds::<Segment<()>>().unwrap_or_default();

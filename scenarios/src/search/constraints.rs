@@ -58,13 +58,20 @@ impl Constraints {
     pub(super) fn new(scenario: &Scenario, run: &Run, failure: &Failure) -> Constraints {
         let protocol = &scenario.protocol;
         let is_fault_free_only = protocol
-            .fault_free_only()
+            .entry
+            .info
+            .fault_free_only
             .contains(&failure.property.as_str());
-        let is_excluded = |family| protocol.exclusion_reason(family).is_some();
+        let is_excluded = |family| {
+            scenario
+                .fault_assumptions()
+                .exclusion_reason(family)
+                .is_some()
+        };
         let relies_on_timing = is_fault_free_only || TIMING_FAMILIES.into_iter().any(is_excluded);
         Constraints {
             allows_late_timers: !relies_on_timing || delays_timers(scenario),
-            limits_delivery_lists: protocol.is_opaque(),
+            limits_delivery_lists: protocol.entry.is_opaque,
             allows_too_many_faulty: run.too_many_faulty.is_some(),
             requires_fault_free_run: is_fault_free_only && is_fault_free(run),
             marks: run.marks.keys().copied().collect(),
@@ -78,7 +85,7 @@ impl Constraints {
     /// Returns whether the run of a candidate meets the constraints.
     pub(super) fn allow(&self, candidate: &Scenario, run: &Run) -> bool {
         let is_new_warning = |name: &&str| {
-            !self.marks.contains(*name) && candidate.protocol.warning_mark(name).is_some()
+            !self.marks.contains(*name) && candidate.protocol.entry.warning_mark(name).is_some()
         };
         (self.allows_too_many_faulty || run.too_many_faulty.is_none())
             && (!self.requires_fault_free_run || is_fault_free(run))

@@ -206,7 +206,12 @@ fn check_support(
     bounds: Bounds,
 ) -> Result<(), Box<Diagnostic>> {
     for (index, name, _) in property_assertions(scenario) {
-        if scenario.protocol.timed_properties().contains(&name) {
+        if scenario
+            .protocol
+            .entry
+            .property(name)
+            .is_some_and(|it| it.is_timed)
+        {
             let reason = format!("`{name}` is a timing property, but an exploration has no time");
             return Err(unsupported(
                 scenario.expect[index].span,

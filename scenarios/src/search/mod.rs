@@ -47,7 +47,7 @@ pub struct ScenarioLoader<'s> {
     /// The path of the scenario. File references are resolved relative to it.
     pub path: &'s str,
     /// The available protocols.
-    pub registry: &'s [&'s dyn RegistryEntry],
+    pub registry: &'s [RegistryEntry],
 }
 
 impl ScenarioLoader<'_> {

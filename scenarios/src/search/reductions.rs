@@ -9,23 +9,15 @@ use super::failure::Failure;
 use crate::format::{MessageSelector, ScriptedDelivery, ScriptedTimer, is_fault_end_field};
 use crate::syntax::resolved::RonValue;
 
-/// The top-level fields that reductions never change, because they define the test.
-const PRESERVED_FIELDS: [&str; 15] = [
-    "name",
-    "about",
-    "params",
-    "seed",
-    "names",
-    "protocol",
-    "services",
-    "links",
-    "expect_violation",
-    "trace",
-    "measure",
-    "sweep",
-    "topology",
-    "routing",
-    "stop",
+/// The top-level fields that reductions change. The others define the test.
+const REDUCIBLE_FIELDS: [&str; 7] = [
+    "nodes",
+    "network",
+    "timing",
+    "workload",
+    "faults",
+    "interleaving",
+    "expect",
 ];
 
 /// Maximum number of candidate nodes to try when the shrinker removes a node or replaces a random node selection.
@@ -104,7 +96,7 @@ pub(super) fn reductions(
         let is_measured = failure.is_metric && matches!(*key, "nodes" | "workload");
         // Keep the stabilization time. Deadlines cannot be met on a network that stays slow.
         let stabilizes = *key == "timing" && failure.is_liveness && has_delays(fields);
-        if PRESERVED_FIELDS.contains(key) || value.is_default() || is_measured || stabilizes {
+        if !REDUCIBLE_FIELDS.contains(key) || value.is_default() || is_measured || stabilizes {
             continue;
         }
         // Never retarget a fault: that could produce a different failure.

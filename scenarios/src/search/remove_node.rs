@@ -10,7 +10,7 @@ use crate::syntax::resolved::RonValue;
 /// stay the same only if the removed node has the highest ID.
 pub(super) fn without_node(scenario: &Scenario, removed: u32) -> Option<RonValue> {
     let remaining = scenario.nodes.checked_sub(1).filter(|count| *count > 0)?;
-    let groups = scenario.protocol.node_groups();
+    let groups = scenario.protocol.roles.groups.clone();
     if groups.iter().any(|(_, nodes)| nodes.contains(&removed)) {
         return None;
     }

@@ -54,7 +54,7 @@ pub(super) fn expand_workload(
         let count: &mut u64 = counts.entry((index, event.node)).or_default();
         *count += 1;
         let mut operation = operations[index].clone();
-        if scenario.protocol.displays_operations() && !summary.ends_with('…') {
+        if scenario.protocol.entry.displays_operations && !summary.ends_with('…') {
             operation = RonValue::Leaf(summary.to_owned());
         } else if job.is_numbered && *count > 1 {
             add_number(&mut operation, *count, summary);

@@ -126,7 +126,9 @@ impl Search<'_> {
             AssertionKind::Always { property } | AssertionKind::Eventually { property, .. } => self
                 .scenario
                 .protocol
-                .fault_free_only()
+                .entry
+                .info
+                .fault_free_only
                 .contains(&property.as_str()),
             AssertionKind::Sometimes { .. } => false,
         };

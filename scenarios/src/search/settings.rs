@@ -132,12 +132,12 @@ fn set_value(tree: &mut RonValue, setting: &FreeSetting, value: &str) -> Option<
 
 /// Returns random jobs in RON syntax, scheduled around the same time as the scenario's own jobs.
 fn random_jobs(base: &Scenario, rng: &mut FaultRng) -> Vec<String> {
-    let variations = base.protocol.sample_operations().iter();
+    let variations = base.protocol.spec.sample_operations().iter();
     let operations: Vec<&str> = variations
         .filter(|variation| base.allows_variation(variation))
         .flat_map(|variation| variation.values.iter().copied())
         .collect();
-    let takes_requests = |node: &u32| base.protocol.accepts_requests(NodeId(*node));
+    let takes_requests = |node: &u32| base.protocol.roles.accepts_requests(NodeId(*node));
     let clients: Vec<u32> = (0..base.nodes).filter(takes_requests).collect();
     if operations.is_empty() || clients.is_empty() {
         return Vec::new();

@@ -281,7 +281,7 @@ impl Shrinker<'_> {
         let marks = run_without_explanations(&scenario, false).marks;
         let warnings = marks
             .keys()
-            .filter_map(|name| scenario.protocol.warning_mark(name));
+            .filter_map(|name| scenario.protocol.entry.warning_mark(name));
         for name in warnings.flat_map(|mark| mark.description.split('`').skip(1).step_by(2)) {
             if let Some(setting) = tree.field_mut("protocol").and_then(|it| it.field_mut(name)) {
                 setting.expand_default();

@@ -41,7 +41,7 @@ pub fn save_examples(
     directory: &Path,
     sources: &Sources,
     plan: &Plan,
-    registry: &[&dyn RegistryEntry],
+    registry: &[RegistryEntry],
     rows: &[RunRow],
 ) -> io::Result<()> {
     for point in group_by_point(rows).iter().take(POINTS_MAX) {

@@ -18,7 +18,7 @@ use crate::run::Replications;
 pub fn execute(
     sources: &Sources,
     plan: &Plan,
-    registry: &[&dyn RegistryEntry],
+    registry: &[RegistryEntry],
     indices: &[usize],
     jobs: usize,
     on_row: &mut dyn FnMut(RunRow) -> ControlFlow<()>,

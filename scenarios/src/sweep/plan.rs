@@ -86,7 +86,7 @@ pub fn plan(
     file: SourceId,
     overrides: &Overrides,
     variants: &[Option<String>],
-    registry: &[&dyn RegistryEntry],
+    registry: &[RegistryEntry],
 ) -> Result<Plan, Vec<Diagnostic>> {
     let base = Overrides {
         variant: None,
@@ -151,7 +151,7 @@ fn add_requested_metrics(
     overrides: &Overrides,
     scenario: &mut Scenario,
 ) -> Result<(), Vec<Diagnostic>> {
-    let known = metrics::available_metrics(scenario.protocol.metrics());
+    let known = metrics::available_metrics(scenario.protocol.entry.metrics.clone());
     let known: Vec<&str> = known.map(|info| info.name).collect();
     let mut unknown = Vec::new();
     for id in &overrides.measures {
@@ -170,7 +170,7 @@ fn add_requested_metrics(
             start: 0,
             end: name.len(),
         };
-        if let Some(labeled) = metrics::labeled_metric(&*scenario.protocol, name) {
+        if let Some(labeled) = metrics::labeled_metric(&scenario.protocol, name) {
             match labeled {
                 Ok(metric) => scenario.sweep.measure.push(metric.name.to_owned()),
                 Err(error) => unknown.push(error.to_diagnostic(span)),
@@ -351,7 +351,7 @@ impl Plan {
         &mut self,
         sources: &Sources,
         base: &Scenario,
-        registry: &[&dyn RegistryEntry],
+        registry: &[RegistryEntry],
     ) -> Result<(), Vec<Diagnostic>> {
         let mut hash = StableHasher::default();
         let mut inputs = vec![StableHasher::default(); self.points.len()];
@@ -474,7 +474,7 @@ impl Plan {
         &self,
         sources: &Sources,
         run: &PlannedRun,
-        registry: &[&dyn RegistryEntry],
+        registry: &[RegistryEntry],
     ) -> Result<Scenario, String> {
         let mut sources = sources.clone();
         let mut overrides = self.overrides_at(run.point, run.variant);

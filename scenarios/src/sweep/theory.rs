@@ -92,14 +92,14 @@ pub(super) fn documented_cost(
     file: SourceId,
     overrides: &Overrides,
     scenario: &Scenario,
-    registry: &[&dyn RegistryEntry],
+    registry: &[RegistryEntry],
 ) -> Option<(&'static str, f64)> {
     let name = scenario.protocol_name;
-    let entry = registry.iter().find(|entry| entry.info().name == name)?;
-    let MessageComplexity::Exact(costs) = entry.info().messages else {
+    let entry = registry.iter().find(|entry| entry.info.name == name)?;
+    let MessageComplexity::Exact(costs) = entry.info.messages else {
         return None;
     };
-    let has_documented_cost = |entry: &WorkloadEntry| matches!(entry.node, NodeSet::One(node) if scenario.protocol.has_documented_cost(NodeId(node)));
+    let has_documented_cost = |entry: &WorkloadEntry| matches!(entry.node, NodeSet::One(node) if scenario.protocol.instrumentation.coordinator != Some(NodeId(node)));
     if scenario.topology != TopologySpec::Complete
         || scenario.workload.is_empty()
         || !scenario.workload.iter().all(has_documented_cost)

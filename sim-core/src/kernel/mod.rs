@@ -14,8 +14,10 @@ pub mod interposer;
 pub mod invariant;
 pub mod message_kinds;
 pub mod nested;
+pub mod offering;
 pub mod overlay;
 pub mod port;
+pub mod port_spec;
 pub mod property;
 pub mod protocol;
 pub mod protocol_spec;
@@ -66,8 +68,8 @@ pub mod prelude {
     };
     pub use super::protocol::{Effect, Effects, Emit, Event, Node, Protocol};
     pub use super::protocol_spec::{
-        FaultFamily, FaultModel, FaultTolerance, Layers, MessageComplexity, MessageCost,
-        ProtocolInfo, ProtocolSpec, Template,
+        FaultAssumptions, FaultFamily, FaultModel, FaultTolerance, Hosting, Instrumentation,
+        Layers, MessageComplexity, MessageCost, ProtocolInfo, ProtocolSpec, Roles, Template,
     };
     pub use super::random::Probability;
     pub use super::roles::EitherPort;

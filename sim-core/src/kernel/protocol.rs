@@ -62,6 +62,7 @@ use super::env::Env;
 use super::id::NodeId;
 use super::invariant::{Invariant, LayerRef};
 use super::nested::MappedEffects;
+use super::offering::Offering;
 use super::port::{Group, Ind, Net, Payload, Port, Req, Transmit};
 use super::random::{Probability, Sampler};
 use super::stack::Stack;
@@ -129,6 +130,12 @@ pub trait Protocol: Clone + Eq + Hash + Debug + 'static {
             left: self,
             right: other,
         }
+    }
+
+    /// Offers the port `P`, which must have the same requests and indications as this protocol's port. A crate can
+    /// implement `PortSpec` only for its own types, so this connects a `Link` or an `Either` of roles to such a type.
+    fn offering<P: Port>(self) -> Offering<Self, P> {
+        Offering(self, core::marker::PhantomData)
     }
 }
 

@@ -24,6 +24,12 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 pub struct Text(Arc<str>);
 
 impl Text {
+    /// Returns the payload for repetition `n` of a workload entry, counting from 0: `hello 2` for `n` = 1.
+    #[must_use]
+    pub fn numbered(&self, n: u64) -> Text {
+        Text::from(format!("{} {}", self.as_str(), n + 1).as_str())
+    }
+
     /// Returns the contents as a string slice.
     #[must_use]
     pub fn as_str(&self) -> &str {

@@ -381,6 +381,16 @@ impl LocalTime {
     }
 }
 
+/// Formats an instant of virtual time. Times below one second are in milliseconds (`5.795ms`), and later times are in
+/// seconds (`44.127s`).
+#[must_use]
+pub fn format_instant(at: SimTime) -> String {
+    match at.as_nanos() / 1_000_000 {
+        0..1_000 => format!("{at}ms"),
+        millis => format!("{}.{:03}s", millis / 1_000, millis % 1_000),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -1,37 +1,66 @@
 //! Helpers for the fuzz targets that read scenarios.
 
-use scenarios::Services;
-use scenarios::engine_builder::{Experiment, MonitorConfig, RecordedObservation};
-use scenarios::format::{
-    ConfiguredProtocol, Diagnostic, DiagnosticStyle, Fields, LinkGuarantee, MarkInfo,
-    MessageComplexity, ProtocolInfo, RegistryEntry, Sources, flag, integer, render_diagnostic,
-    render_diagnostic_json, render_diagnostic_line,
-};
-use scenarios::port_spec::PortSpec;
-use sim_core::kernel::property::{self, Metric, RunEnd};
+use std::marker::PhantomData;
+use std::sync::LazyLock;
+
+use scenarios::format::{Diagnostic, DiagnosticStyle, Sources, render_diagnostic, render_diagnostic_json, render_diagnostic_line};
+use scenarios::registry::{Registry, RegistryEntry};
+use sim_core::kernel::prelude::*;
 use sim_core::kernel::text::Text;
-use sim_core::sim::{AnyEngine, PropertyVerdict};
 use spec::consensus::{Consensus, Uniform};
-use spec::messaging::{self, Messaging};
-use spec::multicast::{MulticastPort, Reliable};
-use spec::publish_subscribe;
+use spec::messaging::{Messaging, MessagingCluster};
+use spec::multicast::MulticastPort;
+use spec::publish_subscribe::PubSubCluster;
 use spec::replicated_log::ReplicatedLog;
-use spec::rpc::Rpc;
+use spec::rpc::{ExampleServices, Rpc};
+
+/// Defines a protocol for each name and port, and returns a registry with all of them.
+macro_rules! stubs {
+    ($($name:ident: $port:ty,)+) => {{
+        $(
+            #[derive(Clone, Debug, macros::Settings)]
+            #[marks(leader_elected = "", delivered_via_relay = "")]
+            struct $name {
+                /// A flag.
+                #[setting(name = "relay", default = true)]
+                _relay: bool,
+                /// An integer.
+                #[setting(name = "fanout", default = 3, range = 1..=100)]
+                _fanout: u64,
+            }
+
+            impl ProtocolSpec for $name {
+                const INFO: ProtocolInfo = ProtocolInfo::new(stringify!($name), "");
+                type Port = $port;
+                type Message = u32;
+                type Links = FairLoss;
+
+                fn layers(self, _: NodeId) -> impl Layers<Self> {
+                    Idle(PhantomData)
+                }
+            }
+        )+
+        Registry::new()$(.with::<$name>())+
+    }};
+}
 
 /// Stubs for the protocols that the scenario library uses most. The stubs parse the same operations, properties and
 /// metrics as the real protocols, which would be slow to compile with fuzzing instrumentation.
-pub static REGISTRY: [&dyn RegistryEntry; 10] = [
-    &Stub::of::<MulticastPort<Text, Reliable>>("BestEffortMulticast"),
-    &Stub::of::<MulticastPort<Text, Reliable>>("EagerMulticast"),
-    &Stub::of::<MulticastPort<Text, Reliable>>("PushGossip"),
-    &Stub::of::<messaging::MessagingCluster<Messaging>>("PartitionedLog"),
-    &Stub::of::<Consensus<Text, Uniform>>("Paxos"),
-    &Stub::of::<messaging::MessagingCluster<Messaging>>("Queue"),
-    &Stub::of::<ReplicatedLog<Text>>("Raft"),
-    &Stub::of::<Rpc<Services>>("ReplicatedService"),
-    &Stub::of::<Rpc<Services>>("RetryRpc"),
-    &Stub::of::<publish_subscribe::PubSubCluster>("Topics"),
-];
+pub static REGISTRY: LazyLock<Vec<RegistryEntry>> = LazyLock::new(|| {
+    let registry = stubs! {
+        BestEffortMulticast: MulticastPort<Text, Reliable>,
+        EagerMulticast: MulticastPort<Text, Reliable>,
+        PushGossip: MulticastPort<Text, Reliable>,
+        PartitionedLog: MessagingCluster<Messaging>,
+        Paxos: Consensus<Text, Uniform>,
+        Queue: MessagingCluster<Messaging>,
+        Raft: ReplicatedLog<Text>,
+        ReplicatedService: Rpc<ExampleServices>,
+        RetryRpc: Rpc<ExampleServices>,
+        Topics: PubSubCluster,
+    };
+    registry.entries().to_vec()
+});
 
 /// Renders each diagnostic in every output format.
 pub fn render(sources: &Sources, problems: &[Diagnostic]) {
@@ -47,99 +76,12 @@ pub fn render(sources: &Sources, problems: &[Diagnostic]) {
     }
 }
 
-/// A protocol that can be parsed but not run.
-#[derive(Clone, Copy, Debug)]
-struct Stub {
-    about: ProtocolInfo,
-    operations: &'static [&'static str],
-    read_operation: fn(&mut Fields<'_>) -> bool,
-    properties: fn() -> Vec<property::PropertyInfo>,
-    metrics: fn() -> Vec<Metric>,
-}
+/// A protocol that ignores all events.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+struct Idle<P>(PhantomData<fn() -> P>);
 
-impl Stub {
-    const fn of<P: PortSpec>(name: &'static str) -> Stub {
-        Stub {
-            about: ProtocolInfo {
-                name,
-                description: "",
-                messages: MessageComplexity::Approximate(""),
-                source: "",
-                layers: &[],
-            },
-            operations: P::OPERATIONS,
-            read_operation: |fields| P::read(fields).is_some(),
-            properties: || P::properties().iter().map(|one| one.info).collect(),
-            metrics: || {
-                P::observers()
-                    .iter()
-                    .flat_map(|one| one.metrics)
-                    .copied()
-                    .collect()
-            },
-        }
-    }
-}
+impl<P: Port> Protocol for Idle<P> {
+type Offers = P; type Needs = Link<u32, FairLoss>; type Timer = Never; type Disk = ();
 
-impl RegistryEntry for Stub {
-    fn info(&self) -> &ProtocolInfo {
-        &self.about
-    }
-
-    fn required_links(&self) -> LinkGuarantee {
-        LinkGuarantee::FairLoss
-    }
-
-    fn properties(&self) -> Vec<property::PropertyInfo> {
-        (self.properties)()
-    }
-
-    fn metrics(&self) -> Vec<Metric> {
-        (self.metrics)()
-    }
-
-    fn marks(&self) -> &'static [MarkInfo] {
-        &[]
-    }
-
-    fn read(&self, args: &mut Fields<'_>) -> Box<dyn ConfiguredProtocol> {
-        args.field("relay", flag().or(true), "");
-        args.field("fanout", integer(1..=100_u64).or(3), "");
-        Box::new(*self)
-    }
-}
-
-impl ConfiguredProtocol for Stub {
-    fn read_operation(&mut self, fields: &mut Fields<'_>) -> bool {
-        (self.read_operation)(fields)
-    }
-
-    fn operations(&self) -> &[&'static str] {
-        self.operations
-    }
-
-    fn properties(&self) -> Vec<property::PropertyInfo> {
-        (self.properties)()
-    }
-
-    fn metrics(&self) -> Vec<Metric> {
-        (self.metrics)()
-    }
-
-    fn marks(&self) -> Vec<&'static str> {
-        vec!["leader_elected", "delivered_via_relay"]
-    }
-
-    fn build_engine<'s>(&self, _: Experiment) -> Box<AnyEngine<'s>> {
-        unreachable!("fuzz targets do not run scenarios")
-    }
-
-    fn check(
-        &self,
-        _: &MonitorConfig,
-        _: &[RecordedObservation],
-        _: &RunEnd,
-    ) -> Vec<PropertyVerdict> {
-        unreachable!("fuzz targets do not run scenarios")
-    }
+fn on(&mut self, _: Event<Self>, _: &mut impl Effects<Self>) {}
 }

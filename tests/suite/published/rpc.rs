@@ -1,5 +1,6 @@
 //! Published results for RPCs and servers, from queueing theory, Dean and Barroso, Brooker, and the Google SRE book.
 
+use spec::linearizability::SequentialSpec;
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -8,7 +9,7 @@ use std::rc::Rc;
 use protocols::rpc::{
     Backends, Backoff, Call, CallEvent, CallOutcome, CallPolicy, Capacity, Client, Combined,
     Counter, CounterRequest, DedupRetention, FanOut, HedgingPolicy, IdempotencyKey, Jitter,
-    KeyValue, KeyValueRequest, LateRetry, LoadBalancing, Rpc, Server, Service, Storage,
+    KeyValue, KeyValueRequest, LateRetry, LoadBalancing, Rpc, Server, Storage,
 };
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::property::{CheckResult, Moment, Observation, Property, RunEnd, Violation};
@@ -19,9 +20,9 @@ use sim_core::sim::{Interarrival, Job, Loss, Repeat, Setup, Sim, SimOutcome as R
 
 use super::{assert_within_tolerance, mean_and_error, print_row, seed_sets};
 
-type Services = Combined<Counter, KeyValue>;
-type Request = <Services as Service>::Request;
-type Process = Either<Client<Services, FairLoss>, Server<Services, FairLoss>>;
+type ExampleServices = Combined<Counter, KeyValue>;
+type Request = <ExampleServices as SequentialSpec>::Request;
+type Process = Either<Client<ExampleServices, FairLoss>, Server<ExampleServices, FairLoss>>;
 
 const READ: Request = Either::Left(CounterRequest::Read);
 const ADD: Request = Either::Left(CounterRequest::Add(1));
@@ -81,11 +82,11 @@ impl std::hash::Hash for CallRecorder {
     fn hash<H: std::hash::Hasher>(&self, _: &mut H) {}
 }
 
-impl Property<Rpc<Services>> for CallRecorder {
+impl Property<Rpc<ExampleServices>> for CallRecorder {
     fn observe(
         &mut self,
         moment: Moment,
-        observation: &Observation<'_, Rpc<Services>>,
+        observation: &Observation<'_, Rpc<ExampleServices>>,
     ) -> Result<(), Violation> {
         let mut calls = self.0.borrow_mut();
         match observation {
@@ -197,7 +198,9 @@ impl Cluster {
         }
         setup.limits.max_time = SimDuration::MAX;
         setup.limits.max_events = u64::MAX;
-        let mut sim: Sim<'_, Process> = Sim::new(setup, |node| self.process(node));
+        let mut sim = Sim::new(setup, |node| {
+            self.process(node).offering::<Rpc<ExampleServices>>()
+        });
         let recorder = CallRecorder::default();
         recorder.0.borrow_mut().latencies_only = latencies_only;
         sim.watch(Box::new(recorder.clone()), SimDuration::ZERO);

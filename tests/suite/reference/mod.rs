@@ -230,9 +230,7 @@ impl Case<'_> {
             period: None,
         };
         let check = || {
-            self.scenario
-                .protocol
-                .check(&watched, observations, &self.end)
+            (self.scenario.protocol.entry.check_history)(&watched, observations, &self.end)
                 .remove(0)
                 .result
         };
@@ -335,8 +333,8 @@ impl Comparison {
         if observations.is_empty() {
             return;
         }
-        let mut properties = scenario.protocol.properties();
-        properties.retain(|info| !scenario.protocol.invariants().contains(&info.name));
+        let mut properties = scenario.protocol.entry.properties.clone();
+        properties.retain(|info| !scenario.protocol.entry.invariants.contains(&info.name));
         let case = Case {
             scenario: &scenario,
             reference: reference_for(&properties),
@@ -415,7 +413,7 @@ impl Comparison {
 
     /// Returns whether both checkers have found each of the scenario's properties held and violated `count` times.
     fn has_exercised(&self, scenario: &Scenario, count: u64) -> bool {
-        let mut properties = scenario.protocol.properties();
+        let mut properties = scenario.protocol.entry.properties.clone();
         properties.retain(|info| !self.invariants.contains(info.name));
         let reference = reference_for(&properties);
         properties.iter().all(|info| {
@@ -434,7 +432,7 @@ impl Comparison {
         }
         let mut required = BTreeSet::new();
         for entry in builtin_registry().entries() {
-            let properties = entry.properties();
+            let properties = entry.properties.clone();
             let reference = reference_for(&properties);
             let observed = properties
                 .iter()
@@ -561,7 +559,9 @@ fn compare_checkers(mutations: u32, enough: u64, seeds: fn(&Scenario) -> u64) {
     for path in [&extra].into_iter().chain(files()) {
         let mut sources = Sources::new();
         for scenario in small_scenarios(&mut sources, path) {
-            comparison.invariants.extend(scenario.protocol.invariants());
+            comparison
+                .invariants
+                .extend(scenario.protocol.entry.invariants.clone());
             if comparison.has_exercised(&scenario, enough) {
                 continue;
             }

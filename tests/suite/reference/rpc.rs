@@ -1,21 +1,22 @@
 //! Reference checkers for remote procedure calls.
 
+use spec::linearizability::SequentialSpec;
 use std::collections::{BTreeMap, BTreeSet};
 
-use scenarios::Services;
 use scenarios::run::EncodedObservation;
 use sim_core::kernel::either::Either;
 use sim_core::kernel::port::{Ind, Req};
 use sim_core::kernel::property::PropertyInfo;
 use sim_core::kernel::time::{LocalTime, SimDuration};
+use spec::rpc::ExampleServices;
 use spec::rpc::{CallEvent, CallOutcome, EffectNumber, Executed, IdempotencyKey, Rpc, Service};
 
 use super::history::*;
 use super::linearizability;
 
-pub type Port = Rpc<Services>;
-type Request = <Services as Service>::Request;
-type Reply = <Services as Service>::Reply;
+pub type Port = Rpc<ExampleServices>;
+type Request = <ExampleServices as SequentialSpec>::Request;
+type Reply = <ExampleServices as SequentialSpec>::Reply;
 type Execution<'e, Q = Request, R = Reply> = Event<&'e Executed<Q, R>>;
 
 /// A call as observed by its client.
@@ -59,7 +60,8 @@ pub fn is_well_formed(h: &History) -> bool {
             Either::Right(Executed { key, request, .. }) => {
                 h.is_byzantine(key.client, e.index)
                     || begin(IdempotencyKey { subcall: 0, ..*key }).is_some_and(|begin| {
-                        Services::is_read_only(begin.value.1) == Services::is_read_only(request)
+                        ExampleServices::is_read_only(begin.value.1)
+                            == ExampleServices::is_read_only(request)
                     })
             }
         }
@@ -150,8 +152,8 @@ pub fn check(h: &History, info: &PropertyInfo) -> Option<Verdict> {
     let at_most_once = || {
         let effects = select(&unique_executions, |x| {
             (x.effect.is_some()
-                && !Services::is_read_only(&x.request)
-                && Services::took_effect(&x.request, &x.reply))
+                && !ExampleServices::is_read_only(&x.request)
+                && ExampleServices::took_effect(&x.request, &x.reply))
             .then_some(x.key)
         });
         always(&effects, |x| {
@@ -164,7 +166,9 @@ pub fn check(h: &History, info: &PropertyInfo) -> Option<Verdict> {
         "at_most_once_effect" => at_most_once(),
         "exactly_once_effect" if is_rewound => Verdict::Violated,
         "exactly_once_effect" => at_most_once().max(all(
-            calls.iter().filter(|c| !Services::is_read_only(c.request)),
+            calls
+                .iter()
+                .filter(|c| !ExampleServices::is_read_only(c.request)),
             |c| {
                 let effect = first_point(&reported_executions, |x| {
                     x.value.key == c.key && x.value.effect.is_some()
@@ -222,9 +226,9 @@ pub fn check(h: &History, info: &PropertyInfo) -> Option<Verdict> {
         }),
         "single_writer" => {
             let writes = select(&unique_executions, |x| {
-                let token = Services::fencing_token(&x.request)
-                    .filter(|_| Services::took_effect(&x.request, &x.reply))?;
-                Some((Services::object_id(&x.request), token))
+                let token = ExampleServices::fencing_token(&x.request)
+                    .filter(|_| ExampleServices::took_effect(&x.request, &x.reply))?;
+                Some((ExampleServices::object_id(&x.request), token))
             });
 
             always(&writes, |w| {
@@ -254,12 +258,12 @@ pub fn check(h: &History, info: &PropertyInfo) -> Option<Verdict> {
                 calls
                     .iter()
                     .chain(&forged_calls)
-                    .filter(|c| Services::object_id(c.request) == object)
+                    .filter(|c| ExampleServices::object_id(c.request) == object)
                     .collect()
             };
             let objects: BTreeSet<u64> = calls
                 .iter()
-                .map(|c| Services::object_id(c.request))
+                .map(|c| ExampleServices::object_id(c.request))
                 .collect();
             all(objects, |object| {
                 check_linearizability(calls_on_object(object))
@@ -271,7 +275,7 @@ pub fn check(h: &History, info: &PropertyInfo) -> Option<Verdict> {
 
 fn check_linearizability(mut calls: Vec<&Call>) -> Verdict {
     calls.retain(|c| {
-        !Services::is_time_dependent(c.request)
+        !ExampleServices::is_time_dependent(c.request)
             && !matches!(
                 c.outcome,
                 Some(CallOutcome::Rejected | CallOutcome::Failed(_))
@@ -279,7 +283,8 @@ fn check_linearizability(mut calls: Vec<&Call>) -> Verdict {
     });
     // A read without a response constrains nothing.
     calls.retain(|c| {
-        !Services::is_read_only(c.request) || matches!(c.outcome, Some(CallOutcome::Success(_)))
+        !ExampleServices::is_read_only(c.request)
+            || matches!(c.outcome, Some(CallOutcome::Success(_)))
     });
     let interval = |c: &&Call| match (c.outcome, c.end) {
         (Some(CallOutcome::Success(_)), Some(end)) => (c.begin.index, end.index),
@@ -288,10 +293,10 @@ fn check_linearizability(mut calls: Vec<&Call>) -> Verdict {
     let intervals: Vec<_> = calls.iter().map(interval).collect();
     linearizability::check(
         &intervals,
-        <Services as Service>::State::default(),
+        <ExampleServices as SequentialSpec>::State::default(),
         &|state, op| {
             let mut state = state.clone();
-            let reply = Services::apply(&mut state, calls[op].request, LocalTime::default());
+            let reply = ExampleServices::apply(&mut state, calls[op].request, LocalTime::default());
             match calls[op].outcome {
                 Some(CallOutcome::Success(returned)) if *returned != reply => None,
                 _ => Some(state),

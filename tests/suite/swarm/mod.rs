@@ -54,7 +54,7 @@ fn every_protocol_passes_with_random_settings_and_faults(runs: u64) {
     let names = builtin_registry()
         .entries()
         .iter()
-        .map(|entry| entry.info().name);
+        .map(|entry| entry.info.name);
     let mut missing: BTreeSet<&str> = names.collect();
     let (mut total, mut inconclusive) = (0, 0);
     for_each_search(|search| {

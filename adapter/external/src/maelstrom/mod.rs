@@ -14,7 +14,6 @@ mod workload;
 use adapter::{Context, Packet, StateMachine, host};
 use macros::Settings;
 use sim_core::kernel::prelude::*;
-use sim_core::kernel::protocol_spec::ExternalProgram;
 
 use crate::message::Message;
 use crate::program::ProgramSettings;
@@ -62,15 +61,15 @@ impl MaelstromSettings {
 impl ProtocolSpec for MaelstromSettings {
     const INFO: ProtocolInfo = ProtocolInfo {
         source: "Kingsbury, Maelstrom",
+        fault_free_only: &["total_availability"],
+        template: Template {
+            parameters: r#"workload: Broadcast, program: "./node""#,
+            ..Template::LONG_DEADLINE
+        },
         ..ProtocolInfo::new(
             "Maelstrom",
             "an external program that implements one of Maelstrom's workloads",
         )
-    };
-    const FAULT_FREE_ONLY: &'static [&'static str] = &["total_availability"];
-    const TEMPLATE: Template = Template {
-        parameters: r#"workload: Broadcast, program: "./node""#,
-        ..Template::LONG_DEADLINE
     };
     type Port = MaelstromPort;
     type Message = Packet<MaelstromNode>;
@@ -87,39 +86,30 @@ impl ProtocolSpec for MaelstromSettings {
         }
     }
 
-    fn exclusion_reason(&self, family: FaultFamily) -> Option<&'static str> {
-        match family {
-            FaultFamily::Crashes => {
-                Some("Maelstrom's nodes have no disk (`--chaos crashes` injects them anyway)")
-            }
-            FaultFamily::Losses => {
-                Some("Maelstrom does not duplicate messages (`--chaos losses` injects them anyway)")
-            }
-            FaultFamily::Clocks => {
-                Some("Maelstrom's nodes share one clock (`--chaos clocks` injects them anyway)")
-            }
-            _ => None,
-        }
+    fn fault_assumptions(&self, _: u32) -> FaultAssumptions {
+        FaultAssumptions::default()
+            .exclude(
+                FaultFamily::Crashes,
+                "Maelstrom's nodes have no disk (`--chaos crashes` injects them anyway)",
+            )
+            .exclude(
+                FaultFamily::Losses,
+                "Maelstrom does not duplicate messages (`--chaos losses` injects them anyway)",
+            )
+            .exclude(
+                FaultFamily::Clocks,
+                "Maelstrom's nodes share one clock (`--chaos clocks` injects them anyway)",
+            )
     }
 
-    fn accepts_requests(&self, node: NodeId) -> bool {
-        node.0 < self.servers
+    fn roles(&self) -> Roles {
+        let mut roles = Roles::new("server").with_node("services", NodeId(self.servers));
+        roles.fault_exempt = Some(NodeId(self.servers));
+        roles
     }
 
-    fn role(&self, node: NodeId) -> &'static str {
-        if node.0 < self.servers {
-            "server"
-        } else {
-            "services"
-        }
-    }
-
-    fn fault_exempt_node(&self) -> Option<NodeId> {
-        Some(NodeId(self.servers))
-    }
-
-    fn external_program(&self) -> Option<ExternalProgram> {
-        Some(self.program.describe())
+    fn hosting(&self) -> Hosting {
+        Hosting::external(self.program.describe())
     }
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {
@@ -141,7 +131,7 @@ impl StateMachine for MaelstromNode {
     type Timer = Timer;
 
     fn start(settings: &MaelstromSettings, cx: &Context<Self>) -> Self {
-        MaelstromNode(match settings.accepts_requests(cx.me()) {
+        MaelstromNode(match settings.roles().accepts_requests(cx.me()) {
             true => Role::Server(Box::new(Server::start(settings, cx))),
             false => Role::Services(Services::default()),
         })

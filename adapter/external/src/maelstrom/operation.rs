@@ -3,9 +3,8 @@
 use std::fmt;
 
 use macros::payload;
-use scenarios::format::{Fields, integer, signed_integer, text};
-use scenarios::port_spec::{MetricSpec, PortSpec, PropertySpec};
 use sim_core::kernel::canonical::StableHasher;
+use sim_core::kernel::port_spec::{MetricSpec, PortSpec, PropertySpec};
 use sim_core::kernel::prelude::*;
 
 use super::{Completion, check};
@@ -79,16 +78,6 @@ pub enum Operation {
     Txn(Vec<MicroOp>),
 }
 
-impl Operation {
-    /// Returns the name of the operation in scenarios.
-    pub(super) fn name(&self) -> String {
-        self.to_string()
-            .chars()
-            .take_while(char::is_ascii_alphabetic)
-            .collect()
-    }
-}
-
 /// One step of a transaction: `r1` reads key 1, and `w1=7` writes or appends 7 to it.
 #[payload(Copy)]
 pub struct MicroOp {
@@ -121,109 +110,164 @@ impl fmt::Display for MicroOp {
     }
 }
 
-impl PortSpec for MaelstromPort {
-    const OPERATIONS: &'static [&'static str] = &[
-        "Broadcast",
-        "Read",
-        "Echo",
-        "Generate",
-        "Add",
-        "Send",
-        "Poll",
-        "CommitOffsets",
-        "ListCommittedOffsets",
-        "Get",
-        "Put",
-        "Cas",
-        "Txn",
-    ];
-    const DISPLAYS_OPERATIONS: bool = true;
-    const CROSS_NODE_PROPERTIES: &'static [&'static str] = check::CROSS_NODE_PROPERTIES;
+/// An operation as a scenario specifies it.
+#[derive(macros::Settings)]
+pub enum OperationArguments {
+    /// Broadcast a message, or add it to the set.
+    #[setting(shorthand)]
+    Broadcast {
+        /// Value. Repetitions count up from it.
+        #[setting(default = 0)]
+        message: i32,
+    },
+    /// Read the messages, the set or the counter.
+    Read,
+    /// Request a copy of the payload.
+    #[setting(shorthand)]
+    Echo {
+        /// Value. Repetitions count up from it.
+        #[setting(default = 0)]
+        payload: i32,
+    },
+    /// Request a unique ID.
+    Generate,
+    /// Add to the counter.
+    #[setting(shorthand)]
+    Add {
+        /// Amount to add. Repetitions add at most this much.
+        #[setting(default = 1)]
+        delta: i32,
+    },
+    /// Append a message to a log.
+    Send {
+        /// Key. Repetitions use this key or a higher one.
+        #[setting(default = 0)]
+        key: u32,
+        /// Value. Repetitions count up from it.
+        #[setting(default = 0)]
+        msg: i32,
+        /// Number of keys in use at a time.
+        #[setting(default = 5, range = 1..=1_000)]
+        keys: u64,
+    },
+    /// Read new messages from the logs.
+    Poll {
+        /// Number of keys in use at a time.
+        #[setting(default = 5, range = 1..=1_000)]
+        keys: u64,
+    },
+    /// Commit the offsets of the polled messages.
+    CommitOffsets,
+    /// Read the committed offsets.
+    ListCommittedOffsets {
+        /// Number of keys in use at a time.
+        #[setting(default = 5, range = 1..=1_000)]
+        keys: u64,
+    },
+    /// Read a register.
+    Get {
+        /// Key. Repetitions use this key or a higher one.
+        #[setting(default = 0)]
+        key: u32,
+        /// Number of keys in use at a time.
+        #[setting(default = 5, range = 1..=1_000)]
+        keys: u64,
+    },
+    /// Write a register.
+    Put {
+        /// Key. Repetitions use this key or a higher one.
+        #[setting(default = 0)]
+        key: u32,
+        /// Value. Repetitions add 0 to 4 to it.
+        #[setting(default = 0)]
+        value: i32,
+        /// Number of keys in use at a time.
+        #[setting(default = 5, range = 1..=1_000)]
+        keys: u64,
+    },
+    /// Write a register if it has the expected value.
+    Cas {
+        /// Key. Repetitions use this key or a higher one.
+        #[setting(default = 0)]
+        key: u32,
+        /// Value. Repetitions add 0 to 4 to it.
+        #[setting(default = 0)]
+        from: i32,
+        /// Value. Repetitions add 0 to 4 to it.
+        #[setting(default = 0)]
+        to: i32,
+        /// Number of keys in use at a time.
+        #[setting(default = 5, range = 1..=1_000)]
+        keys: u64,
+    },
+    /// Execute a transaction.
+    #[setting(shorthand)]
+    Txn {
+        /// Reads and writes, such as `r1 w2=7`. A write appends in `TxnListAppend`. Default: generated.
+        #[setting(default = "", from = String, map = parse_steps(&steps, reader))]
+        steps: Vec<MicroOp>,
+        /// Maximum number of generated steps.
+        #[setting(default = 4, range = 1..=100)]
+        length: u64,
+        /// Number of keys in use at a time.
+        #[setting(default = 5, range = 1..=1_000)]
+        keys: u64,
+    },
+}
 
-    fn read(f: &mut Fields<'_>) -> Option<Request> {
-        let number = |f: &mut Fields<'_>, name, default, doc| {
-            i64::from(f.field(name, signed_integer(i32::MIN..=i32::MAX).or(default), doc))
-        };
-        let only = |f: &mut Fields<'_>, name, default, doc| {
-            f.shorthand();
-            number(f, name, default, doc)
-        };
-        let key = |f: &mut Fields<'_>| {
-            let doc = "Key. Repetitions use this key or a higher one.";
-            f.field("key", integer(0..=u64::from(u32::MAX)).or(0), doc)
-        };
-        let keys = |f: &mut Fields<'_>| {
-            f.field(
-                "keys",
-                integer(1..=1_000).or(5),
-                "Number of keys in use at a time",
-            )
-        };
-        let (unique, varied) = (
-            "Value. Repetitions count up from it.",
-            "Value. Repetitions add 0 to 4 to it.",
-        );
-        let mut length = None;
-        let operation = match f.name() {
-            "Echo" => Operation::Echo(only(f, "payload", 0, unique)),
-            "Generate" => Operation::Generate,
-            "Broadcast" => Operation::Broadcast(only(f, "message", 0, unique)),
-            "Add" => Operation::Add(only(
-                f,
-                "delta",
-                1,
-                "Amount to add. Repetitions add at most this much.",
-            )),
-            "Read" => Operation::Read,
-            "Send" => Operation::Send(key(f), number(f, "msg", 0, unique)),
-            "Poll" => Operation::Poll(keys(f)),
-            "CommitOffsets" => Operation::CommitOffsets,
-            "ListCommittedOffsets" => Operation::ListCommittedOffsets(keys(f)),
-            "Get" => Operation::Get(key(f)),
-            "Put" => Operation::Put(key(f), number(f, "value", 0, varied)),
-            "Cas" => Operation::Cas(
-                key(f),
-                number(f, "from", 0, varied),
-                number(f, "to", 0, varied),
-            ),
-            "Txn" => {
-                f.shorthand();
-                let doc = "Reads and writes, such as `r1 w2=7`. A write appends in `TxnListAppend`. Default: generated.";
-                let steps = f.field("steps", text().or(String::new()), doc);
-                let max = f.field(
-                    "length",
-                    integer(1..=100).or(4),
-                    "Maximum number of generated steps",
-                );
-                length = steps.is_empty().then_some(max);
-                let steps: Option<_> = steps.split_whitespace().map(MicroOp::parse).collect();
-                if steps.is_none() {
-                    let label = "expected reads such as `r1` and writes such as `w2=7`, separated by spaces";
-                    <dyn Reader>::error(
-                        f,
-                        ErrorKind::Malformed,
-                        "steps",
-                        "invalid transaction",
-                        label,
-                    );
-                }
-                Operation::Txn(steps.unwrap_or_default())
+fn parse_steps(text: &str, reader: &dyn Reader) -> Vec<MicroOp> {
+    let steps: Option<_> = text.split_whitespace().map(MicroOp::parse).collect();
+    if steps.is_none() {
+        let label = "expected reads such as `r1` and writes such as `w2=7`, separated by spaces";
+        reader.error(ErrorKind::Malformed, "steps", "invalid transaction", label);
+    }
+    steps.unwrap_or_default()
+}
+
+impl PortSpec for MaelstromPort {
+    type Operation = OperationArguments;
+
+    const DISPLAYS_OPERATIONS: bool = true;
+
+    fn request(arguments: OperationArguments) -> Request {
+        use OperationArguments as Arguments;
+        let (operation, keys) = match arguments {
+            Arguments::Broadcast { message } => (Operation::Broadcast(message.into()), 1),
+            Arguments::Read => (Operation::Read, 1),
+            Arguments::Echo { payload } => (Operation::Echo(payload.into()), 1),
+            Arguments::Generate => (Operation::Generate, 1),
+            Arguments::Add { delta } => (Operation::Add(delta.into()), 1),
+            Arguments::Send { key, msg, keys } => (Operation::Send(key.into(), msg.into()), keys),
+            Arguments::Poll { keys } => (Operation::Poll(keys), 1),
+            Arguments::CommitOffsets => (Operation::CommitOffsets, 1),
+            Arguments::ListCommittedOffsets { keys } => (Operation::ListCommittedOffsets(keys), 1),
+            Arguments::Get { key, keys } => (Operation::Get(key.into()), keys),
+            Arguments::Put { key, value, keys } => (Operation::Put(key.into(), value.into()), keys),
+            Arguments::Cas {
+                key,
+                from,
+                to,
+                keys,
+            } => (Operation::Cas(key.into(), from.into(), to.into()), keys),
+            Arguments::Txn {
+                steps,
+                length,
+                keys,
+            } if steps.is_empty() => {
+                let generated = Request {
+                    operation: Operation::Txn(steps),
+                    keys,
+                    length: Some(length),
+                };
+                return Self::nth_request(&generated, 0);
             }
-            _ => return None,
+            Arguments::Txn { steps, keys, .. } => (Operation::Txn(steps), keys),
         };
-        use Operation::{Cas, Get, Put, Send, Txn};
-        let has_keys = matches!(operation, Send(..) | Get(_) | Put(..) | Cas(..) | Txn(_));
-        let keys = if has_keys { keys(f) } else { 1 };
-        let request = Request {
+        Request {
             operation,
             keys,
-            length,
-        };
-        Some(if length.is_some() {
-            Self::nth_request(&request, 0)
-        } else {
-            request
-        })
+            length: None,
+        }
     }
 
     fn nth_request(request: &Request, n: u64) -> Request {

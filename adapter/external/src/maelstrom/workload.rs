@@ -46,11 +46,22 @@ impl Workload {
     }
 
     pub(super) fn accepts(self, operation: &Operation) -> bool {
-        let is_decrement = matches!(operation, Operation::Add(..0));
-        self.operations()
-            .iter()
-            .any(|it| it.split('(').next() == Some(&operation.name()))
-            && !(self == Workload::GCounter && is_decrement)
+        let is_counter = matches!(self, Workload::GCounter | Workload::PnCounter);
+        let is_set = matches!(self, Workload::Broadcast | Workload::GSet);
+        match operation {
+            Operation::Echo(_) => self == Workload::Echo,
+            Operation::Generate => self == Workload::UniqueIds,
+            Operation::Broadcast(_) => is_set,
+            Operation::Add(..0) => self == Workload::PnCounter,
+            Operation::Add(_) => is_counter,
+            Operation::Read => is_set || is_counter,
+            Operation::Send(..)
+            | Operation::Poll(_)
+            | Operation::CommitOffsets
+            | Operation::ListCommittedOffsets(_) => self == Workload::Kafka,
+            Operation::Get(_) | Operation::Put(..) | Operation::Cas(..) => self == Workload::LinKv,
+            Operation::Txn(_) => matches!(self, Workload::TxnRwRegister | Workload::TxnListAppend),
+        }
     }
 }
 

@@ -193,8 +193,8 @@ impl ScenarioCheck<'_> {
     fn unreached_marks(&self, stats: &SearchStats) -> Vec<&'static str> {
         let name = self.planned_run.scenario.protocol_name;
         let mut entries = self.loader.registry.iter();
-        let entry = entries.find(|entry| entry.info().name == name);
-        let marks = entry.map_or(&[][..], |entry| entry.marks()).iter();
+        let entry = entries.find(|entry| entry.info.name == name);
+        let marks = entry.map_or(&[][..], |entry| entry.marks).iter();
         let names = marks.map(|mark| mark.name);
         names.filter(|name| !stats.marks.contains(name)).collect()
     }

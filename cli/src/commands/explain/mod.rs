@@ -96,8 +96,8 @@ fn explain_name(registry: &Registry, query: &str) -> Result<String, String> {
         registry
             .entries()
             .iter()
-            .find(|entry| entry.info().name == query)
-            .map(|entry| describe_protocol(*entry, &reference)),
+            .find(|entry| entry.info.name == query)
+            .map(|entry| describe_protocol(entry, &reference)),
         explain_properties(registry, query),
         explain_metric(registry, query),
         explain_mark(registry, query),
@@ -149,7 +149,7 @@ fn explain_name(registry: &Registry, query: &str) -> Result<String, String> {
     let names = registry
         .entries()
         .iter()
-        .map(|entry| entry.info().name)
+        .map(|entry| entry.info.name)
         .chain(listings.iter().map(|property| property.info.name))
         .chain(registry.metrics().into_iter().map(|info| info.name))
         .chain(reference.paths());
@@ -265,8 +265,8 @@ fn explain_properties_by_label(registry: &Registry, name: &str) -> Option<String
 /// Explains a mark and lists the protocols that record it.
 fn explain_mark(registry: &Registry, name: &str) -> Option<String> {
     let protocol_marks = registry.entries().iter().flat_map(|entry| {
-        let of = entry.info().name;
-        entry.marks().iter().map(move |mark| (of, mark))
+        let of = entry.info.name;
+        entry.marks.iter().map(move |mark| (of, mark))
     });
     let common = marks::COMMON.iter().map(|mark| ("any protocol", mark));
     let matching_marks: Vec<_> = protocol_marks

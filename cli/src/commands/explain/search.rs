@@ -105,7 +105,7 @@ fn catalog(registry: &Registry, reference: &Reference) -> [(&'static str, Vec<It
         description: description.to_owned(),
     };
     let entries = registry.entries().iter();
-    let protocols = entries.clone().map(|entry| entry.info());
+    let protocols = entries.clone().map(|entry| entry.info);
     let protocols = protocols.map(|info| {
         item(
             info.name,
@@ -123,7 +123,7 @@ fn catalog(registry: &Registry, reference: &Reference) -> [(&'static str, Vec<It
         .into_iter()
         .map(|entry_info| item(entry_info.name, entry_info.description));
     let marks = entries
-        .flat_map(|entry| entry.marks())
+        .flat_map(|entry| entry.marks)
         .chain(scenarios::marks::COMMON);
     let files = registry.library().iter();
     let scenarios = files.filter_map(|file| Some(item(file.scenario_name()?, file.summary())));

@@ -47,7 +47,7 @@ pub fn create_protocol_crate(
         );
         return Err(Error::usage(message));
     };
-    let mut existing = registry.entries().iter().map(|entry| entry.info().name);
+    let mut existing = registry.entries().iter().map(|entry| entry.info.name);
     if existing.any(|existing| existing == names.protocol_type) {
         let message = format!(
             "the protocol `{}` already exists; choose another name, such as `my-{name}`",

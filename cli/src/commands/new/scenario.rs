@@ -30,9 +30,9 @@ pub fn create_from_template(
     name: &str,
     protocol: &str,
 ) -> Result<Exit, Error> {
-    let names = || registry.entries().iter().map(|entry| entry.info().name);
+    let names = || registry.entries().iter().map(|entry| entry.info.name);
     let mut entries = registry.entries().iter();
-    let Some(entry) = entries.find(|entry| entry.info().name == protocol) else {
+    let Some(entry) = entries.find(|entry| entry.info.name == protocol) else {
         let suggestion = closest_match(protocol, names())
             .map(|suggestion| format!(" (did you mean `{suggestion}`?)"))
             .unwrap_or_default();
@@ -41,7 +41,7 @@ pub fn create_from_template(
         return Err(Error::usage(message));
     };
     let name = validate_name(name)?;
-    let text = generate_scenario(registry, *entry, name);
+    let text = generate_scenario(registry, entry, name);
     create_file(&format!("{name}.ron"), &text)?;
     out.print(format_args!(
         "created  {name}.ron   ({} lines, commented)\nrun      stormglass run {name}.ron\n\
@@ -136,16 +136,16 @@ const WORKLOADS: [(&str, &str); 5] = [
 ];
 
 /// Returns the candidate scenario that exercises the most assertions.
-fn generate_scenario(registry: &Registry, entry: &dyn RegistryEntry, name: &str) -> String {
+fn generate_scenario(registry: &Registry, entry: &RegistryEntry, name: &str) -> String {
     let reference = Reference::new(registry);
     let mut best: Option<(usize, String)> = None;
     for (schedule, node) in WORKLOADS {
         let mut template = ScenarioSkeleton {
             name,
             entry,
-            protocol: match entry.template().parameters {
-                "" => sample_option(&reference, "scenario.protocol", entry.info().name),
-                parameters => format!("{}({parameters})", entry.info().name),
+            protocol: match entry.info.template.parameters {
+                "" => sample_option(&reference, "scenario.protocol", entry.info.name),
+                parameters => format!("{}({parameters})", entry.info.name),
             },
             workload: workload_entries(&reference, entry, schedule, node),
             never_quiescent: false,
@@ -183,11 +183,11 @@ fn is_protocol_property(result: &AssertionResult) -> bool {
 /// Returns one workload entry for each operation of the port.
 fn workload_entries(
     reference: &Reference,
-    entry: &dyn RegistryEntry,
+    entry: &RegistryEntry,
     schedule: &str,
     node: &str,
 ) -> Vec<String> {
-    let path = format!("scenario.protocol.{}.do", entry.info().name);
+    let path = format!("scenario.protocol.{}.do", entry.info.name);
     let operations = reference.get(&path).map_or(&[][..], |doc| &doc.options);
     let workload_entry = |(index, operation): (usize, &String)| {
         let schedule = schedule.replace("1ms", &format!("{}ms", 1 + 500 * index));
@@ -235,7 +235,7 @@ fn sample_value(reference: &Reference, doc: &FieldDoc) -> String {
 /// A candidate scenario.
 struct ScenarioSkeleton<'a> {
     name: &'a str,
-    entry: &'a dyn RegistryEntry,
+    entry: &'a RegistryEntry,
     protocol: String,
     workload: Vec<String>,
     /// Whether the protocol never becomes quiescent.
@@ -247,9 +247,9 @@ struct ScenarioSkeleton<'a> {
 impl ScenarioSkeleton<'_> {
     /// Returns assertions for the protocol's guarantees, and for its message complexity if that is known.
     fn assertions(&self) -> Vec<String> {
-        let properties = self.entry.properties().into_iter();
+        let properties = self.entry.properties.clone().into_iter();
         // These links back off after faults, so they need a longer deadline.
-        let deadline = match (self.entry.required_links(), self.entry.template()) {
+        let deadline = match (self.entry.required_links, self.entry.info.template) {
             (
                 LinkGuarantee::Logged | LinkGuarantee::Fifo | LinkGuarantee::Authenticated,
                 Template::DEFAULT,
@@ -266,7 +266,7 @@ impl ScenarioSkeleton<'_> {
             PropertyKind::Liveness => format!("eventually {} within {deadline}", info.name),
         };
         // Assert a message bound only if the protocol declares an exact message complexity.
-        let is_bounded = matches!(self.entry.info().messages, MessageComplexity::Exact(_));
+        let is_bounded = matches!(self.entry.info.messages, MessageComplexity::Exact(_));
         let bound = is_bounded.then(|| "messages <= n*n".to_owned());
         guaranteed.map(assertion).chain(bound).collect()
     }
@@ -325,16 +325,13 @@ impl ScenarioSkeleton<'_> {
             }
         }
         let field = |field: &str, comment: &str| format!("    {field:<44} // {comment}\n");
-        let services = self
-            .protocol
-            .strip_prefix("Services(")
-            .and_then(|it| it.strip_suffix(')'));
-        let nodes = if services.is_some() { "" } else { NODES };
+        let info = self.entry.info;
+        let nodes = if info.shorthand.is_some() { "" } else { NODES };
         let mut text = TEMPLATE.replace("NODES", nodes).replace("NAME", self.name);
-        if let Some(services) = services {
+        if info.shorthand.is_some() {
             text.push_str(&field(
-                &format!("{services},"),
-                "see `stormglass explain Services`",
+                &format!("{},", info.template.parameters),
+                &format!("see `stormglass explain {}`", info.name),
             ));
         } else {
             text.push_str(&field(
@@ -342,7 +339,7 @@ impl ScenarioSkeleton<'_> {
                 "`stormglass list protocols -v` shows the parameters",
             ));
         }
-        if self.entry.required_links() == LinkGuarantee::Reliable {
+        if self.entry.required_links == LinkGuarantee::Reliable {
             let comment = "no loss, duplicates or acknowledgments";
             text.push_str(&field("links: Assumed(Reliable),", comment));
         }
@@ -404,7 +401,7 @@ mod tests {
         let registry = builtin::builtin_registry();
         let mut failures = Vec::new();
         for entry in registry.entries() {
-            let text = generate_scenario(registry, *entry, "mine");
+            let text = generate_scenario(registry, entry, "mine");
             let mut sources = Sources::new();
             let file = sources.add("mine.ron", text.as_str());
             let read_result = read(&sources, file, &Overrides::default(), registry.entries());

@@ -1,7 +1,7 @@
 //! `stormglass plot`: charts of sweep results and runs.
 
+mod graph;
 mod over_time;
-mod services;
 
 use std::path::PathBuf;
 
@@ -9,6 +9,7 @@ use clap::Args;
 use scenarios::registry::Registry;
 use sim_core::kernel::time::SimDuration;
 use viz::Chart;
+use viz::labeled_graph::Diagram;
 use viz::runs::{self, LabeledTrace};
 
 use crate::args::chart::ChartArgs;
@@ -25,7 +26,7 @@ use crate::saved::trace::load_trace;
 #[derive(Clone, Debug, Args)]
 pub struct PlotArgs {
     /// Sweep directories or `latest`. Several sweeps share the same axes. `--spread`, `--latency`, `--over-time` and
-    /// `--services` take run directories instead of sweep directories.
+    /// `--graph` take run directories instead of sweep directories.
     #[arg(required = true, value_name = "RESULTS")]
     pub results: Vec<String>,
     /// Options for the chart of a sweep
@@ -47,12 +48,12 @@ pub struct PlotArgs {
     pub over_time: Vec<String>,
     /// Draw the service graph of a run, with the load, latency and errors on each edge
     #[arg(long, group = "of_run", conflicts_with = "ChartArgs")]
-    pub services: bool,
-    /// Start of the time window for `--services` [default: the start of the run]
-    #[arg(long, value_name = "TIME", requires = "services")]
+    pub graph: bool,
+    /// Start of the time window for `--graph` [default: the start of the run]
+    #[arg(long, value_name = "TIME", requires = "graph")]
     pub from: Option<SimDuration>,
-    /// End of the time window for `--services` [default: the end of the run]
-    #[arg(long, value_name = "TIME", requires = "services")]
+    /// End of the time window for `--graph` [default: the end of the run]
+    #[arg(long, value_name = "TIME", requires = "graph")]
     pub until: Option<SimDuration>,
     /// Measure time in rounds of this length: `--spread --round 100ms`
     #[arg(long, value_name = "TIME", requires = "spread")]
@@ -73,16 +74,16 @@ pub struct PlotArgs {
 
 /// Draws one chart.
 pub fn plot(out: Console, registry: &Registry, args: &PlotArgs) -> Result<Exit, Error> {
-    if args.services {
+    if args.graph {
         let [run] = args.results.as_slice() else {
-            return Err(Error::usage("`--services` draws a single run"));
+            return Err(Error::usage("`--graph` draws a single run"));
         };
         let window = [args.from, args.until];
-        let graph = services::build_graph(registry, &args.runs, run, window)?;
-        out.print(services::format_graph(&graph));
+        let graph = graph::build_graph(registry, &args.runs, run, window)?;
+        out.print(graph::format_graph(&graph));
         let bytes = match is_png(&args.output) {
-            true => graph.png(theme(args.dark), PNG_SCALE),
-            false => graph.svg(theme(args.dark)).into_bytes(),
+            true => Diagram(&graph).png(theme(args.dark), PNG_SCALE),
+            false => Diagram(&graph).svg(theme(args.dark)).into_bytes(),
         };
         write_file(out, &args.output, &bytes, args.force)?;
         return Ok(Exit::Success);

@@ -274,7 +274,7 @@ impl Listener for StandaloneListener<'_> {
 
     fn on_indication(&mut self, now: SimTime, node: NodeId, bytes: &[u8]) {
         if !self.out.is_quiet()
-            && let Some(text) = self.scenario.protocol.describe_indication(bytes)
+            && let Some(text) = (self.scenario.protocol.entry.describe_indication)(bytes)
         {
             let time = format!("{now}ms");
             self.out.print(format_args!(

@@ -106,7 +106,7 @@ impl UntimedScenario {
                 .received;
         }
         let mut entries = builtin_registry().entries().iter();
-        let entry = entries.find(|entry| entry.info().name == scenario.protocol_name)?;
+        let entry = entries.find(|entry| entry.info.name == scenario.protocol_name)?;
         let (mut assertions, mut invariants) = (Vec::new(), Vec::new());
         let mut is_conclusive = false;
         for assertion in scenario.expect.iter().filter(|it| it.is_enabled()) {
@@ -116,7 +116,7 @@ impl UntimedScenario {
             if !entry.guarantees(property) || assumes_synchrony(&scenario, property) {
                 continue;
             }
-            if scenario.protocol.invariants().contains(&property) {
+            if scenario.protocol.entry.invariants.contains(&property) {
                 invariants.push(text);
             } else {
                 is_conclusive |=
@@ -127,7 +127,7 @@ impl UntimedScenario {
         Some(UntimedScenario {
             file: file.to_owned(),
             variant: variant.map(str::to_owned),
-            protocol: entry.info().name,
+            protocol: entry.info.name,
             nodes: scenario.nodes,
             duration_ns,
             is_quiescent,
@@ -227,9 +227,15 @@ fn without_deadline(assertion: &Assertion) -> Option<(&str, String)> {
 /// Returns whether the protocol declares that a delay or a pause can violate the property.
 fn assumes_synchrony(scenario: &Scenario, property: &str) -> bool {
     let protocol = &scenario.protocol;
-    protocol.timed_properties().contains(&property)
-        || protocol.fault_free_only().contains(&property)
-        || protocol.exclusion_reason(FaultFamily::Pauses).is_some()
+    protocol
+        .entry
+        .property(property)
+        .is_some_and(|it| it.is_timed)
+        || protocol.entry.info.fault_free_only.contains(&property)
+        || scenario
+            .fault_assumptions()
+            .exclusion_reason(FaultFamily::Pauses)
+            .is_some()
 }
 
 /// Returns the scenario files in sorted order.
@@ -271,7 +277,7 @@ pub fn one_scenario_per_protocol() -> &'static [UntimedScenario] {
         });
         scenarios.dedup_by_key(|it| it.protocol);
         for entry in builtin_registry().entries() {
-            let name = entry.info().name;
+            let name = entry.info.name;
             assert!(
                 scenarios.iter().any(|it| it.protocol == name),
                 "add a library scenario for {name} with at most {NODES_MAX} nodes and no expected violation"

@@ -8,7 +8,7 @@ use crate::consensus::{Decide, Propose};
 
 /// A vote on a transaction, or the final decision.
 #[payload(Copy)]
-#[derive(Display)]
+#[derive(Display, macros::Settings)]
 pub enum TransactionOutcome {
     /// No process applies the transaction.
     Abort,

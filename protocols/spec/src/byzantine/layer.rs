@@ -435,14 +435,17 @@ mod tests {
     use sim_core::kernel::test_harness::TestHarness;
     use sim_core::kernel::text::Text;
 
-    use crate::multicast::{BestEffort, Deliver, Multicast, MulticastPort};
-
     /// A correct protocol that multicasts every request and delivers every message it receives.
     #[derive(Clone, Debug, PartialEq, Eq, Hash)]
     struct Honest;
 
+    impl Port for Honest {
+        type Request = Text;
+        type Indication = Arrival<Text>;
+    }
+
     impl Protocol for Honest {
-        type Offers = MulticastPort<Text, BestEffort>;
+        type Offers = Honest;
         type Needs = Link<Text, Reliable>;
         type Timer = Never;
         type Disk = ();
@@ -450,11 +453,8 @@ mod tests {
         fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
             match event {
                 Event::Boot(_) => (),
-                Event::Request(Multicast(payload)) => fx.send(Group::All, payload),
-                Event::Indication(Arrival { from, msg }) => fx.indicate(Deliver {
-                    origin: from,
-                    payload: msg,
-                }),
+                Event::Request(payload) => fx.send(Group::All, payload),
+                Event::Indication(arrival) => fx.indicate(arrival),
                 Event::Timer(never) => match never {},
             }
         }
@@ -478,7 +478,7 @@ mod tests {
     }
 
     fn multicast(harness: &mut TestHarness<Process>) -> &mut TestHarness<Process> {
-        harness.request(Multicast(HI.into()))
+        harness.request(HI.into())
     }
 
     #[track_caller]

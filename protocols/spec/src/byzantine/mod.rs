@@ -7,6 +7,8 @@
 mod behavior;
 mod layer;
 mod mutation;
+mod quorums;
 
 pub use behavior::ByzantineBehavior;
 pub use layer::Byzantine;
+pub use quorums::Quorums;

@@ -9,6 +9,7 @@ mod hybrid;
 mod lamport;
 mod matrix;
 mod port;
+mod port_spec;
 pub mod property;
 mod vector;
 mod version_vector;

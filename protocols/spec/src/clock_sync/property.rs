@@ -18,7 +18,7 @@ properties! {
     pub const ASSERTABLE;
     pub fn checker() -> ClockSync;
 
-    Safety bounded_error => bounded_error(),
+    Safety bounded_error [timed] => bounded_error(),
         "When a process sets its clock, the clock differs from the true time by at most the reported error bound.";
     Liveness termination => termination(),
         "Every correct process that requests synchronization eventually sets its clock.";

@@ -18,6 +18,7 @@ pub struct Decide<V>(pub V);
 
 /// A value in binary consensus.
 #[payload(Copy)]
+#[derive(macros::Settings)]
 pub enum Bit {
     /// The value 0.
     #[display("0")]

@@ -31,7 +31,7 @@ properties! {
     Safety add_wins => check_views(nodes, set_error),
         "A replica's set contains an element if and only if the replica has applied an addition that none of its \
             applied removals had observed.";
-    Liveness convergence => Convergence { nodes, ..Convergence::default() },
+    Liveness convergence [cross_node] => Convergence { nodes, ..Convergence::default() },
         "After the last update or restart, all correct replicas eventually have the same updates and the same values.";
 }
 

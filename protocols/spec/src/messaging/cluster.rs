@@ -16,7 +16,13 @@ impl<P: Port> Port for IndicationOnly<P> {
 }
 
 /// The combined port of producers, a broker and consumers. Only producers accept the requests of `P`.
-pub type MessagingCluster<P> = EitherPort<P, EitherPort<IndicationOnly<P>, IndicationOnly<P>>>;
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct MessagingCluster<P>(PhantomData<fn() -> P>);
+
+impl<P: Port> Port for MessagingCluster<P> {
+    type Request = Req<EitherPort<P, EitherPort<IndicationOnly<P>, IndicationOnly<P>>>>;
+    type Indication = Ind<EitherPort<P, EitherPort<IndicationOnly<P>, IndicationOnly<P>>>>;
+}
 
 /// Adapts a property of the port `P` so that it observes producers, the broker and consumers.
 #[must_use]

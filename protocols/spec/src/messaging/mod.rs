@@ -5,6 +5,7 @@ mod cluster;
 mod condition;
 mod id;
 mod port;
+mod port_spec;
 mod position;
 mod properties;
 pub mod property;

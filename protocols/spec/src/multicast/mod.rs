@@ -5,6 +5,7 @@
 //! ones.
 
 mod port;
+mod port_spec;
 pub mod property;
 
 pub use port::{

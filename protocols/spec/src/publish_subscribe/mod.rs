@@ -1,6 +1,7 @@
 //! Publish/subscribe: clients subscribe to topics and are notified of matching events.
 
 mod port;
+mod port_spec;
 pub mod property;
 mod topic;
 mod watch;

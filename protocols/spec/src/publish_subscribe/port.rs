@@ -102,7 +102,13 @@ impl Port for PubSub {
 }
 
 /// The combined port of the clients and the broker. The broker has no requests or indications.
-pub type PubSubCluster = EitherPort<PubSub, Silent>;
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct PubSubCluster;
+
+impl Port for PubSubCluster {
+    type Request = Req<EitherPort<PubSub, Silent>>;
+    type Indication = Ind<EitherPort<PubSub, Silent>>;
+}
 
 /// Adapts a client property to a cluster that also contains a broker.
 #[must_use]

@@ -5,6 +5,7 @@
 //! this port.
 
 mod port;
+mod port_spec;
 pub mod property;
 
 use sim_core::kernel::settings::Variation;

@@ -1,6 +1,7 @@
 //! Remote procedure calls (RPC): the client and server ports, and example services.
 
 mod port;
+mod port_spec;
 pub mod property;
 mod service;
 
@@ -15,4 +16,4 @@ pub use service::{
 };
 
 /// The built-in services, all of which run on every server.
-pub type Services = Combined<Counter, Combined<KeyValue, Combined<Bank, FencedRegister>>>;
+pub type ExampleServices = Combined<Counter, Combined<KeyValue, Combined<Bank, FencedRegister>>>;

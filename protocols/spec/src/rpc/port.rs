@@ -276,4 +276,10 @@ impl<S: Service> Port for ServerPort<S> {
 }
 
 /// The combined port of a cluster of clients and servers. RPC properties observe this port.
-pub type Rpc<S> = EitherPort<ClientPort<S>, ServerPort<S>>;
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct Rpc<S>(PhantomData<fn() -> S>);
+
+impl<S: Service> Port for Rpc<S> {
+    type Request = Req<EitherPort<ClientPort<S>, ServerPort<S>>>;
+    type Indication = Ind<EitherPort<ClientPort<S>, ServerPort<S>>>;
+}

@@ -2,6 +2,7 @@
 //! compensated.
 
 mod port;
+mod port_spec;
 pub mod property;
 
 pub use port::{Begin, SagaCluster, SagaEvent, SagaId, Sagas, adapt_to_cluster};

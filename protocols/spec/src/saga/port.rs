@@ -96,7 +96,13 @@ impl Port for Sagas {
 }
 
 /// The combined port of a cluster of coordinators and services.
-pub type SagaCluster = EitherPort<Sagas, IndicationOnly<Sagas>>;
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct SagaCluster;
+
+impl Port for SagaCluster {
+    type Request = Req<EitherPort<Sagas, IndicationOnly<Sagas>>>;
+    type Indication = Ind<EitherPort<Sagas, IndicationOnly<Sagas>>>;
+}
 
 /// Adapts a saga property so that it observes both coordinators and services.
 #[must_use]

@@ -2,6 +2,7 @@
 //!
 //! Values are not modeled. A row has only a version, which is enough to detect stale reads.
 
+use crate::linearizability::SequentialSpec;
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -215,7 +216,7 @@ impl Table {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Rows;
 
-impl Service for Rows {
+impl SequentialSpec for Rows {
     type Request = Request;
     type Reply = Reply;
     type State = Table;
@@ -240,3 +241,5 @@ impl Service for Rows {
         )
     }
 }
+
+impl Service for Rows {}

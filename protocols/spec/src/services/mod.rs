@@ -1,7 +1,9 @@
 //! A graph of services that call each other: its port, its data model and its telemetry.
 
+mod critical_path;
 mod data;
 mod port;
+mod port_spec;
 pub mod property;
 mod telemetry;
 

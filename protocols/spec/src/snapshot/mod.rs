@@ -4,6 +4,7 @@
 //! accounts and the channels always has the same total.
 
 mod port;
+mod port_spec;
 pub mod property;
 
 pub use port::{INITIAL_BALANCE, Snapshot, SnapshotIndication, SnapshotRequest};

@@ -15,9 +15,9 @@ properties! {
     pub const ASSERTABLE;
     pub fn checker(nodes: u32) -> Snapshot;
 
-    Safety consistent_cut => consistent_cut(),
+    Safety consistent_cut [cross_node] => consistent_cut(),
         "If a snapshot includes the receipt of a transfer, then it also includes its sending.";
-    Safety conservation => conservation(nodes),
+    Safety conservation [cross_node] => conservation(nodes),
         "The balances and in-flight transfers of a complete snapshot add up to the initial total.";
     Liveness termination => termination(nodes),
         "If a process records its state for a snapshot, then every correct process eventually completes that snapshot.";

@@ -352,21 +352,22 @@ fn random_duration<P: Protocol>(
 }
 
 impl ProtocolSpec for Settings {
-    const FAULT_MODEL: FaultModel = FaultModel::CrashRecovery;
     const INFO: ProtocolInfo = ProtocolInfo {
         name: "Paxos",
         description: "single-decree consensus with majority quorums",
         messages: MessageComplexity::Exact(&[MessageCost::new("5*(n-1)", "5*n", "5")]),
         source: "Lamport 1998, 2001",
         layers: &["Paxos"],
+        fault_model: FaultModel::CrashRecovery,
+        template: Template::LONG_DEADLINE,
+        ..ProtocolInfo::DEFAULT
     };
-    const TEMPLATE: Template = Template::LONG_DEADLINE;
     type Port = Consensus<Text, Uniform>;
     type Message = Message<Text>;
     type Links = Reliable;
 
-    fn fault_tolerance(&self, nodes: u32) -> Option<FaultTolerance> {
-        Some(FaultTolerance::majority(nodes))
+    fn fault_assumptions(&self, nodes: u32) -> FaultAssumptions {
+        FaultTolerance::majority(nodes).into()
     }
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {

@@ -10,9 +10,10 @@ use super::message::{
     Checkpoint, Message, OrderedRequest, PreparedCertificate, Proposal, SignedViewChange,
     StableCheckpoint, ViewChangeTimer,
 };
-use crate::multicast::{EchoSignature, Quorums};
 use crate::replicated_log::{LogIndication, LogRequest, ReplicatedLog};
 use crate::signature::{Signature, SignatureKeys};
+use spec::byzantine::Quorums;
+use spec::signature::SignedVote;
 
 /// PBFT settings. All replicas must use the same values.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
@@ -278,11 +279,11 @@ impl<C: Payload> Pbft<C> {
     pub(super) fn is_signed_by_quorum<T: Serialize>(
         &self,
         statement: &T,
-        signatures: &[EchoSignature],
+        signatures: &[SignedVote],
         fx: &mut impl Effects<Self>,
     ) -> bool {
         let mut signers = Vec::new();
-        for EchoSignature { signer, signature } in signatures {
+        for SignedVote { signer, signature } in signatures {
             let is_new = signer.0 < fx.nodes() && !signers.contains(signer);
             if is_new && self.signatures.verify(*signer, statement, signature) {
                 signers.push(*signer);

@@ -4,8 +4,8 @@ use alloc::vec::Vec;
 
 use macros::payload;
 
-use crate::multicast::EchoSignature;
 use crate::signature::Signature;
+use spec::signature::SignedVote;
 
 /// The request that is assigned to a sequence number.
 #[payload]
@@ -38,7 +38,7 @@ pub struct PreparedCertificate<C> {
     /// The prepared proposal.
     pub proposal: Proposal<C>,
     /// The signatures from the `PrePrepare` and the matching `Prepare` messages.
-    pub signatures: Vec<EchoSignature>,
+    pub signatures: Vec<SignedVote>,
 }
 
 /// A checkpoint. Instead of a state digest, it contains the requests executed since the previous checkpoint.
@@ -56,7 +56,7 @@ pub struct StableCheckpoint<C> {
     /// The signed checkpoint.
     pub checkpoint: Checkpoint<C>,
     /// The signatures that prove the checkpoint correct.
-    pub proof: Vec<EchoSignature>,
+    pub proof: Vec<SignedVote>,
 }
 
 /// The contents of a `ViewChange` message (§4.4).
@@ -76,7 +76,7 @@ pub struct SignedViewChange<C> {
     /// The contents that the signature covers.
     pub view_change: ViewChange<C>,
     /// The replica's ID and signature.
-    pub sender_signature: EchoSignature,
+    pub sender_signature: SignedVote,
 }
 
 /// A message between PBFT replicas.

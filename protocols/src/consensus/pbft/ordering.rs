@@ -9,9 +9,9 @@ use super::message::{
     Checkpoint, Message, OrderedRequest, PreparedCertificate, Proposal, StableCheckpoint,
     ViewChangeTimer,
 };
-use crate::multicast::EchoSignature;
 use crate::replicated_log::LogIndication;
 use crate::signature::Signature;
+use spec::signature::SignedVote;
 
 /// Domain separation tag for signed proposals. It prevents the reuse of a signature in another context.
 pub(super) const PROPOSAL_TAG: &str = "pbft proposal";
@@ -241,7 +241,7 @@ impl<C: Payload> Pbft<C> {
                 .iter()
                 .filter(|(_, (candidate, _))| *candidate == proposal);
             if prepared != Some(&proposal) && matching.clone().count() >= quorum {
-                let signed = matching.map(|(signer, (_, signature))| EchoSignature {
+                let signed = matching.map(|(signer, (_, signature))| SignedVote {
                     signer: *signer,
                     signature: signature.clone(),
                 });
@@ -393,11 +393,11 @@ impl<C: Payload> Pbft<C> {
             let matching = existing
                 .iter()
                 .filter(|(_, (candidate, _))| candidate == checkpoint);
-            let proof = matching.map(|(signer, (_, signature))| EchoSignature {
+            let proof = matching.map(|(signer, (_, signature))| SignedVote {
                 signer: *signer,
                 signature: signature.clone(),
             });
-            let proof: Vec<EchoSignature> = proof.collect();
+            let proof: Vec<SignedVote> = proof.collect();
             let checkpoint = checkpoint.clone();
             (proof.len() >= count).then_some(StableCheckpoint { checkpoint, proof })
         })
@@ -427,7 +427,7 @@ impl<C: Payload> Pbft<C> {
         let sequence_number = stable.checkpoint.sequence_number;
         if sequence_number > self.low_watermark() {
             let existing = self.checkpoints.entry(sequence_number).or_default();
-            for EchoSignature { signer, signature } in &stable.proof {
+            for SignedVote { signer, signature } in &stable.proof {
                 let signed = (stable.checkpoint.clone(), signature.clone());
                 existing.entry(*signer).or_insert(signed);
             }

@@ -35,14 +35,15 @@ impl ProtocolSpec for PbftSpec {
         messages: MessageComplexity::Approximate("2*n*(n-1) per command"),
         source: "Castro, Liskov 1999",
         layers: &["Pbft"],
+        fault_model: FaultModel::Byzantine,
+        ..ProtocolInfo::DEFAULT
     };
-    const FAULT_MODEL: FaultModel = FaultModel::Byzantine;
     type Port = ReplicatedLog<Text>;
     type Message = Message<CommandWithId<Text>>;
     type Links = Authenticated;
 
-    fn fault_tolerance(&self, nodes: u32) -> Option<FaultTolerance> {
-        Some(self.settings.quorums.fault_model(nodes))
+    fn fault_assumptions(&self, nodes: u32) -> FaultAssumptions {
+        self.settings.quorums.fault_model(nodes).into()
     }
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {

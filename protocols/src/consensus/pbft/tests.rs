@@ -8,9 +8,9 @@ use sim_core::kernel::test_harness::TestHarness;
 
 use super::ordering::PROPOSAL_TAG;
 use super::{Message, OrderedRequest, Pbft, Proposal, Settings, ViewChangeTimer};
-use crate::multicast::Quorums;
 use crate::replicated_log::{LogIndication, LogRequest};
 use crate::signature::{Signature, SignatureKeys, SignatureScheme};
+use spec::byzantine::Quorums;
 
 type Replica = Pbft<char>;
 

@@ -11,7 +11,7 @@ use sim_core::kernel::prelude::*;
 use super::layer::{Bug, Pbft, Status};
 use super::message::{Message, OrderedRequest, SignedViewChange, ViewChange, ViewChangeTimer};
 use super::ordering::PROPOSAL_TAG;
-use crate::multicast::EchoSignature;
+use spec::signature::SignedVote;
 
 /// Domain separation tag for signed view changes.
 const VIEW_CHANGE_TAG: &str = "pbft view change";
@@ -38,7 +38,7 @@ impl<C: Payload> Pbft<C> {
         let signature = self
             .signatures
             .sign(signer, &(VIEW_CHANGE_TAG, &view_change));
-        let sender_signature = EchoSignature { signer, signature };
+        let sender_signature = SignedVote { signer, signature };
         let view_change = SignedViewChange {
             view_change,
             sender_signature,

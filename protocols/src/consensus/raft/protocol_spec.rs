@@ -30,23 +30,20 @@ pub struct RaftSpec {
 }
 
 impl ProtocolSpec for RaftSpec {
-    const FAULT_MODEL: FaultModel = FaultModel::CrashRecovery;
     const INFO: ProtocolInfo = ProtocolInfo {
         name: "Raft",
         description: "leader-based consensus on a replicated log",
         messages: MessageComplexity::Approximate("2*(n-1) per command, plus heartbeats"),
         source: "Ongaro, Ousterhout 2014",
         layers: &["Raft"],
+        fault_model: FaultModel::CrashRecovery,
+        warning_marks: &["change_postponed", "membership_changed"],
+        template: Template::LONG_DEADLINE,
+        ..ProtocolInfo::DEFAULT
     };
-    const WARNING_MARKS: &'static [&'static str] = &["change_postponed", "membership_changed"];
-    const TEMPLATE: Template = Template::LONG_DEADLINE;
     type Port = ReplicatedLog<Text>;
     type Message = Message<CommandWithId<Text>>;
     type Links = FairLoss;
-
-    fn fault_tolerance(&self, nodes: u32) -> Option<FaultTolerance> {
-        Some(FaultTolerance::majority(self.members.unwrap_or(nodes)))
-    }
 
     /// Returns the operations that `--vary-settings` may add. Membership changes forfeit `no_lost_command`, because
     /// they can leave the cluster without a live majority. Commands forfeit it too if some nodes may not be members,
@@ -64,6 +61,10 @@ impl ProtocolSpec for RaftSpec {
             true => Some(WITH_NON_MEMBERS),
             false => Some(WITH_ALL_MEMBERS),
         }
+    }
+
+    fn fault_assumptions(&self, nodes: u32) -> FaultAssumptions {
+        FaultTolerance::majority(self.members.unwrap_or(nodes)).into()
     }
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {

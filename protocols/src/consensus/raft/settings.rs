@@ -5,7 +5,7 @@ use alloc::format;
 use sim_core::kernel::prelude::*;
 
 use super::bug::Bug;
-use crate::MAX_COUNT;
+use spec::MAX_COUNT;
 
 /// Raft settings. All servers must use the same values.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]

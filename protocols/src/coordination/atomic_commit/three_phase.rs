@@ -334,17 +334,20 @@ impl ProtocolSpec for ThreePhaseSettings {
         messages: MessageComplexity::Approximate("5*(n-1)"),
         source: "Skeen 1981",
         layers: &["ThreePhase"],
+        fault_free_only: &["abort_validity", "uniform_agreement"],
+        // Termination can take several consecutive timeouts, one per unresponsive node.
+        template: Template::LONG_DEADLINE,
+        ..ProtocolInfo::DEFAULT
     };
-    const FAULT_FREE_ONLY: &'static [&'static str] = &["abort_validity", "uniform_agreement"];
-    // Termination can take several consecutive timeouts, one per unresponsive node.
-    const TEMPLATE: Template = Template::LONG_DEADLINE;
     type Port = AtomicCommit;
     type Message = ThreePhaseMessage;
     type Links = Reliable;
 
-    fn exclusion_reason(&self, family: FaultFamily) -> Option<&'static str> {
-        (family == FaultFamily::Restarts)
-            .then_some("three-phase commit blocks once every node has been down")
+    fn fault_assumptions(&self, _: u32) -> FaultAssumptions {
+        FaultAssumptions::default().exclude(
+            FaultFamily::Restarts,
+            "three-phase commit blocks once every node has been down",
+        )
     }
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {

@@ -316,15 +316,16 @@ impl<Q: AtLeast<FairLoss>> TwoPhase<Q> {
 }
 
 impl ProtocolSpec for TwoPhaseSettings {
-    const FAULT_MODEL: FaultModel = FaultModel::CrashRecovery;
     const INFO: ProtocolInfo = ProtocolInfo {
         name: "TwoPhaseCommit",
         description: "atomic commit of a distributed transaction (2PC)",
         messages: MessageComplexity::Approximate("4*(n-1)"),
         source: "Gray 1978",
         layers: &["TwoPhase"],
+        fault_model: FaultModel::CrashRecovery,
+        fault_free_only: &["abort_validity"],
+        ..ProtocolInfo::DEFAULT
     };
-    const FAULT_FREE_ONLY: &'static [&'static str] = &["abort_validity"];
     type Port = AtomicCommit;
     type Message = TwoPhaseMessage;
     type Links = FairLoss;

@@ -145,16 +145,20 @@ impl ProtocolSpec for CentralServerSettings {
         messages: MessageComplexity::Exact(&[entry_cost("3")]),
         source: "Coulouris et al. 2011, 15.2",
         layers: &["AutoExit", "CentralServer"],
+        fault_free_only: &["eventual_grant"],
+        ..ProtocolInfo::DEFAULT
     };
-    const FAULT_FREE_ONLY: &'static [&'static str] = &["eventual_grant"];
     type Port = Exclusion;
     type Message = Message;
     type Links = Reliable;
 
     /// Returns `false` for the server. It sends its requests to itself, so the documented message count does not apply
     /// to it.
-    fn has_documented_cost(&self, node: NodeId) -> bool {
-        node != self.server
+    fn instrumentation(&self) -> Instrumentation {
+        Instrumentation {
+            coordinator: Some(self.server),
+            ..Instrumentation::default()
+        }
     }
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {

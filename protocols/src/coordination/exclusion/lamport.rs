@@ -177,20 +177,21 @@ pub struct LamportExclusionSettings {
 }
 
 impl ProtocolSpec for LamportExclusionSettings {
-    const FAULT_FREE_ONLY: &'static [&'static str] = &["request_order"];
     const INFO: ProtocolInfo = ProtocolInfo {
         name: "LamportExclusion",
         description: "mutual exclusion with a replicated request queue",
         messages: MessageComplexity::Exact(&[entry_cost("3*(n-1)")]),
         source: "Lamport 1978",
         layers: &["AutoExit", "LamportExclusion"],
+        fault_free_only: &["request_order"],
+        ..ProtocolInfo::DEFAULT
     };
     type Port = Exclusion;
     type Message = Message;
     type Links = Fifo;
 
-    fn fault_tolerance(&self, _: u32) -> Option<FaultTolerance> {
-        Some(FaultTolerance::NO_CRASH)
+    fn fault_assumptions(&self, _: u32) -> FaultAssumptions {
+        FaultTolerance::NO_CRASH.into()
     }
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {

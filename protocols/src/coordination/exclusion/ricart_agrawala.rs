@@ -176,20 +176,21 @@ pub struct RicartAgrawalaSettings {
 }
 
 impl ProtocolSpec for RicartAgrawalaSettings {
-    const FAULT_FREE_ONLY: &'static [&'static str] = &["request_order"];
     const INFO: ProtocolInfo = ProtocolInfo {
         name: "RicartAgrawala",
         description: "mutual exclusion with permission from all other nodes",
         messages: MessageComplexity::Exact(&[entry_cost("2*(n-1)")]),
         source: "Ricart, Agrawala 1981",
         layers: &["AutoExit", "RicartAgrawala"],
+        fault_free_only: &["request_order"],
+        ..ProtocolInfo::DEFAULT
     };
     type Port = Exclusion;
     type Message = Message;
     type Links = Reliable;
 
-    fn fault_tolerance(&self, _: u32) -> Option<FaultTolerance> {
-        Some(FaultTolerance::NO_CRASH)
+    fn fault_assumptions(&self, _: u32) -> FaultAssumptions {
+        FaultTolerance::NO_CRASH.into()
     }
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {

@@ -136,13 +136,14 @@ impl ProtocolSpec for TokenRingSettings {
         messages: MessageComplexity::Approximate("n per circuit of the token, even when idle"),
         source: "Le Lann 1977",
         layers: &["AutoExit", "TokenRing"],
+        ..ProtocolInfo::DEFAULT
     };
     type Port = Exclusion;
     type Message = Token;
     type Links = Reliable;
 
-    fn fault_tolerance(&self, _: u32) -> Option<FaultTolerance> {
-        Some(FaultTolerance::NO_CRASH)
+    fn fault_assumptions(&self, _: u32) -> FaultAssumptions {
+        FaultTolerance::NO_CRASH.into()
     }
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {

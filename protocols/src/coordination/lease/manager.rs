@@ -33,7 +33,7 @@ use macros::payload;
 use sim_core::kernel::prelude::*;
 use spec::lease::{Indication, Lease, Request};
 
-use crate::MAX_COUNT;
+use spec::MAX_COUNT;
 
 /// Lease settings. All processes must use the same values.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
@@ -479,22 +479,23 @@ impl<Q: AtLeast<Reliable>> LeaseManager<Q> {
 }
 
 impl ProtocolSpec for Settings {
-    const FAULT_MODEL: FaultModel = FaultModel::CrashRecovery;
     const INFO: ProtocolInfo = ProtocolInfo {
         name: "LeaseManager",
         description: "distributed lock with time-limited leases",
         messages: MessageComplexity::Approximate("2 per lease, 4 after queueing"),
         source: "Gray, Cheriton 1989",
         layers: &["LeaseManager"],
+        fault_model: FaultModel::CrashRecovery,
+        template: Template::LONG_DEADLINE,
+        ..ProtocolInfo::DEFAULT
     };
-    const TEMPLATE: Template = Template::LONG_DEADLINE;
     type Port = Lease;
     type Message = Message;
     type Links = Reliable;
 
-    fn fault_tolerance(&self, nodes: u32) -> Option<FaultTolerance> {
+    fn fault_assumptions(&self, nodes: u32) -> FaultAssumptions {
         let manager = self.manager.0;
-        Some(FaultTolerance {
+        let tolerance = FaultTolerance {
             max_faulty: nodes.saturating_sub(1),
             rule: "all but the manager",
             faultable_nodes: if manager == 0 {
@@ -502,28 +503,22 @@ impl ProtocolSpec for Settings {
             } else {
                 (0, manager - 1)
             },
-        })
-    }
-
-    fn exclusion_reason(&self, family: FaultFamily) -> Option<&'static str> {
-        let Settings {
-            term,
-            margin,
-            use_wall_clock,
-            ..
-        } = *self;
-        match family {
-            FaultFamily::Pauses => Some("a paused holder can outlive its lease"),
-            FaultFamily::Clocks if use_wall_clock => {
-                Some("`wall_clock` assumes synchronized clocks")
-            }
-            // Fault injection makes each clock up to 10% fast or slow, so two clocks can drift apart by 20% of the
-            // lease term. The margin must cover that difference.
-            FaultFamily::Clocks if margin.saturating_mul(5) < term => {
-                Some("the injected drift would exceed `margin`")
-            }
-            _ => None,
-        }
+        };
+        // Fault injection makes each clock up to 10% fast or slow, so two clocks can drift apart by 20% of the
+        // lease term. The margin must cover that difference.
+        let exceeds_margin = self.margin.saturating_mul(5) < self.term;
+        FaultAssumptions::from(tolerance)
+            .exclude(FaultFamily::Pauses, "a paused holder can outlive its lease")
+            .exclude_if(
+                self.use_wall_clock,
+                FaultFamily::Clocks,
+                "`wall_clock` assumes synchronized clocks",
+            )
+            .exclude_if(
+                exceeds_margin,
+                FaultFamily::Clocks,
+                "the injected drift would exceed `margin`",
+            )
     }
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {

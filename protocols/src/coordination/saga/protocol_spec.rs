@@ -9,7 +9,7 @@ use sim_core::kernel::property::Metric;
 use super::{
     Bug, Coordinator, CoordinatorSettings, Message, SagaCluster, SagaService, ServiceSettings,
 };
-use crate::MAX_COUNT;
+use spec::MAX_COUNT;
 
 /// The settings of `Saga`.
 #[derive(Clone, Debug, macros::Settings)]
@@ -35,46 +35,41 @@ pub struct SagaSettings {
 }
 
 impl ProtocolSpec for SagaSettings {
-    const FAULT_MODEL: FaultModel = FaultModel::CrashRecovery;
     const INFO: ProtocolInfo = ProtocolInfo {
         name: "Saga",
         description: "distributed transaction with compensating actions",
         messages: MessageComplexity::Approximate("2*s for s services"),
         source: "Garcia-Molina, Salem 1987",
         layers: &["Coordinator or Service"],
+        fault_model: FaultModel::CrashRecovery,
+        gauges: &[Metric::gauge(
+            "used_capacity",
+            "steps that a service has executed and not compensated",
+        )],
+        template: Template::LONG_DEADLINE,
+        ..ProtocolInfo::DEFAULT
     };
-    const GAUGES: &'static [Metric] = &[Metric::gauge(
-        "used_capacity",
-        "steps that a service has executed and not compensated",
-    )];
-    const TEMPLATE: Template = Template::LONG_DEADLINE;
     type Port = SagaCluster;
     type Message = Message;
     type Links = FairLoss;
 
-    fn fault_tolerance(&self, _: u32) -> Option<FaultTolerance> {
-        Some(FaultTolerance::ALL_RESTART)
+    fn fault_assumptions(&self, _: u32) -> FaultAssumptions {
+        FaultTolerance::ALL_RESTART.into()
     }
 
     /// Returns whether `node` is a coordinator.
-    fn accepts_requests(&self, node: NodeId) -> bool {
-        node.0 == 0 || node.0 > self.services
-    }
-
-    fn role(&self, node: NodeId) -> &'static str {
-        match self.accepts_requests(node) {
-            true => "coordinator",
-            false => "service",
-        }
+    fn roles(&self) -> Roles {
+        Roles::new("coordinator").with("service", 1..self.services + 1)
     }
 
     fn layers(self, node: NodeId) -> impl Layers<Self> {
-        if self.accepts_requests(node) {
+        if self.roles().accepts_requests(node) {
             return Either::Left(Coordinator::new(CoordinatorSettings {
                 services: self.services,
                 retry_interval: self.retry_interval,
                 bug: self.bug,
-            }));
+            }))
+            .offering();
         }
         let index = node.index() - 1;
         Either::Right(SagaService::new(ServiceSettings {
@@ -82,6 +77,7 @@ impl ProtocolSpec for SagaSettings {
             report_interval: self.report_interval,
             bug: self.bug,
         }))
+        .offering()
     }
 }
 

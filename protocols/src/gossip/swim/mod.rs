@@ -681,12 +681,13 @@ impl ProtocolSpec for Settings {
         messages: MessageComplexity::Approximate("2*n per period"),
         source: "Das et al. 2002",
         layers: &["Swim"],
+        fault_model: FaultModel::CrashRecovery,
+        template: Template {
+            parameters: "suspicion_timeout: \"2s\", reconnect: \"1s\"",
+            ..Template::LONG_DEADLINE
+        },
+        ..ProtocolInfo::DEFAULT
     };
-    const TEMPLATE: Template = Template {
-        parameters: "suspicion_timeout: \"2s\", reconnect: \"1s\"",
-        ..Template::LONG_DEADLINE
-    };
-    const FAULT_MODEL: FaultModel = FaultModel::CrashRecovery;
     type Port = Detector<EventuallyAccurate>;
     type Message = Message;
     type Links = FairLoss;

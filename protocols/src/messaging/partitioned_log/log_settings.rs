@@ -13,7 +13,6 @@ use super::{
     LogConsumer, LogConsumerSettings, LogLimits, OffsetReset, Partitioned, PartitionedProducer,
     Partitioner, RebalanceProtocol, Retention,
 };
-use crate::MAX_COUNT;
 use crate::messaging::common::{
     BROKER, NEED_IDEMPOTENCE, ProducerParameters, check_group, response_body,
 };
@@ -21,6 +20,7 @@ use crate::messaging::{
     Durability, IndicationOnly, MAX_QUEUES, MessageBody, Messaging, MessagingCluster,
     MessagingRequest, ProducerSettings, PublishStrategy, UnknownVersionPolicy,
 };
+use spec::MAX_COUNT;
 
 /// The maximum number of consumer groups.
 const GROUPS_MAX: u8 = u8::MAX - MAX_QUEUES;

@@ -6,9 +6,9 @@ use sim_core::kernel::property::MetricUnit;
 
 use super::log_settings::LogSettings;
 use super::{Broker, LogConsumer, Message};
-use crate::MAX_COUNT;
-use crate::messaging::common::{BROKER, fit_consumers, role};
+use crate::messaging::common::{BROKER, fit_consumers, roles};
 use crate::messaging::{Messaging, MessagingCluster, Producer};
+use spec::MAX_COUNT;
 
 /// The settings of `PartitionedLog`.
 #[derive(Clone, Debug, macros::Settings)]
@@ -23,27 +23,27 @@ pub struct PartitionedLogSettings {
 }
 
 impl ProtocolSpec for PartitionedLogSettings {
-    const FAULT_MODEL: FaultModel = FaultModel::CrashRecovery;
     const INFO: ProtocolInfo = ProtocolInfo {
         name: "PartitionedLog",
         description: "Kafka-style partitioned log with consumer groups",
         messages: MessageComplexity::Approximate("6 per record"),
         source: "Kreps, Narkhede, Rao 2011",
         layers: &["Producer, Broker or Member"],
-    };
-    const WARNING_MARKS: &'static [&'static str] =
-        &["poll_overdue", "offset_reset_to_latest", "offset_missing"];
-    const GAUGES: &'static [Metric] = &[
-        Metric::gauge("lag", "consumer lag: records that a group has not read"),
-        Metric::gauge(
-            "log_bytes",
-            "size of the log in bytes, if `retention` or `disk` limits it",
-        )
-        .with_unit(MetricUnit::Size),
-    ];
-    const TEMPLATE: Template = Template {
-        parameters: "commit: WithResult, in_flight: 1, session: \"3s\"",
-        deadline: "10s",
+        fault_model: FaultModel::CrashRecovery,
+        warning_marks: &["poll_overdue", "offset_reset_to_latest", "offset_missing"],
+        gauges: &[
+            Metric::gauge("lag", "consumer lag: records that a group has not read"),
+            Metric::gauge(
+                "log_bytes",
+                "size of the log in bytes, if `retention` or `disk` limits it",
+            )
+            .with_unit(MetricUnit::Size),
+        ],
+        template: Template {
+            parameters: "commit: WithResult, in_flight: 1, session: \"3s\"",
+            deadline: "10s",
+        },
+        ..ProtocolInfo::DEFAULT
     };
     type Port = MessagingCluster<Messaging>;
     type Message = Message;
@@ -53,21 +53,17 @@ impl ProtocolSpec for PartitionedLogSettings {
         self.log.check(operation, request);
     }
 
-    fn fault_tolerance(&self, _: u32) -> Option<FaultTolerance> {
-        Some(FaultTolerance::ALL_RESTART)
+    fn fault_assumptions(&self, _: u32) -> FaultAssumptions {
+        FaultTolerance::ALL_RESTART.into()
     }
 
     /// Returns whether `node` is a producer.
-    fn accepts_requests(&self, node: NodeId) -> bool {
-        node.0 > self.consumers
-    }
-
-    fn role(&self, node: NodeId) -> &'static str {
-        role(node, self.consumers)
+    fn roles(&self) -> Roles {
+        roles(self.consumers)
     }
 
     fn layers(self, node: NodeId) -> impl Layers<Self> {
-        if self.accepts_requests(node) {
+        let layers = if self.roles().accepts_requests(node) {
             Either::Left(Producer::new(self.log.producer()))
         } else if node == BROKER {
             Either::Right(Either::Left(Broker::new(self.log.broker(None, NodeId(1)))))
@@ -75,7 +71,8 @@ impl ProtocolSpec for PartitionedLogSettings {
             Either::Right(Either::Right(LogConsumer::new(
                 self.log.consumer(NodeId(1)),
             )))
-        }
+        };
+        layers.offering()
     }
 }
 

@@ -1,16 +1,15 @@
 //! `QuorumLog`: a partitioned log with one Raft group per partition.
 
 use sim_core::kernel::prelude::*;
-use sim_core::kernel::property::Metric;
 
 use super::in_sync::Message;
 use super::log_settings::LogSettings;
 use super::per_partition::preferred_leaders;
 use super::{Partitioned, PartitionedLogSettings, PerPartition, QuorumBroker, QuorumCommand};
-use crate::MAX_COUNT;
 use crate::consensus::raft::{Message as LogMessage, Raft, Settings as RaftSettings};
 use crate::link::IdentityLink;
 use crate::messaging::{Messaging, MessagingCluster};
+use spec::MAX_COUNT;
 
 /// The settings of `QuorumLog`.
 #[derive(Clone, Debug, macros::Settings)]
@@ -33,20 +32,20 @@ pub struct QuorumLogSettings {
 }
 
 impl ProtocolSpec for QuorumLogSettings {
-    const FAULT_MODEL: FaultModel = FaultModel::CrashRecovery;
     const INFO: ProtocolInfo = ProtocolInfo {
         name: "QuorumLog",
         description: "partitioned log replicated with Raft (Redpanda)",
         messages: MessageComplexity::Approximate("6 per record, plus 2*(brokers-1) per write"),
         source: "Ongaro 2014; Redpanda",
         layers: &["Client or Broker", "Raft beside", "IdentityLink"],
-    };
-    const WARNING_MARKS: &'static [&'static str] =
-        &["poll_overdue", "offset_reset_to_latest", "offset_missing"];
-    const GAUGES: &'static [Metric] = PartitionedLogSettings::GAUGES;
-    const TEMPLATE: Template = Template {
-        parameters: "commit: WithResult, in_flight: 1, session: \"3s\"",
-        ..Template::LONG_DEADLINE
+        fault_model: FaultModel::CrashRecovery,
+        warning_marks: &["poll_overdue", "offset_reset_to_latest", "offset_missing"],
+        gauges: PartitionedLogSettings::INFO.gauges,
+        template: Template {
+            parameters: "commit: WithResult, in_flight: 1, session: \"3s\"",
+            ..Template::LONG_DEADLINE
+        },
+        ..ProtocolInfo::DEFAULT
     };
     type Port = MessagingCluster<Messaging>;
     type Message = Partitioned<Either<LogMessage<QuorumCommand>, Message>>;
@@ -56,29 +55,24 @@ impl ProtocolSpec for QuorumLogSettings {
         self.log.check(operation, request);
     }
 
-    fn fault_tolerance(&self, _: u32) -> Option<FaultTolerance> {
-        Some(FaultTolerance {
+    fn fault_assumptions(&self, _: u32) -> FaultAssumptions {
+        FaultTolerance {
             faultable_nodes: (0, self.brokers - 1),
             ..FaultTolerance::majority(self.brokers)
-        })
+        }
+        .into()
     }
 
     /// Returns whether `node` is a producer.
-    fn accepts_requests(&self, node: NodeId) -> bool {
-        node.0 >= self.brokers + self.consumers
-    }
-
-    fn role(&self, node: NodeId) -> &'static str {
-        match node.0 {
-            node if node < self.brokers => "broker",
-            node if node < self.brokers + self.consumers => "consumer",
-            _ => "producer",
-        }
+    fn roles(&self) -> Roles {
+        Roles::new("producer")
+            .with("broker", 0..self.brokers)
+            .with("consumer", self.brokers..self.brokers + self.consumers)
     }
 
     fn layers(self, node: NodeId) -> impl Layers<Self> {
         let first_consumer = NodeId(self.brokers);
-        if self.accepts_requests(node) {
+        let layers = if self.roles().accepts_requests(node) {
             Either::Left(self.log.routed_producer(true, self.brokers))
         } else if node.0 < self.brokers {
             let settings = RaftSettings {
@@ -100,7 +94,8 @@ impl ProtocolSpec for QuorumLogSettings {
             Either::Right(Either::Right(
                 self.log.routed_consumer(first_consumer, self.brokers),
             ))
-        }
+        };
+        layers.offering()
     }
 }
 

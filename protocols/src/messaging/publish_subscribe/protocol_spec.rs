@@ -6,8 +6,8 @@ use sim_core::kernel::property::Metric;
 use super::{
     BacklogOverflow, Broker, BrokerSettings, Client, ClientSettings, Message, PubSubCluster, QoS,
 };
-use crate::MAX_COUNT;
 use crate::messaging::common::BROKER;
+use spec::MAX_COUNT;
 
 /// The settings of `Topics`.
 #[derive(Clone, Copy, Debug, macros::Settings)]
@@ -52,35 +52,29 @@ impl ProtocolSpec for TopicsSettings {
         messages: MessageComplexity::Approximate("2+2*s for s subscribers"),
         source: "MQTT 3.1.1",
         layers: &["Client or Broker"],
+        fault_model: FaultModel::CrashRecovery,
+        gauges: &[Metric::gauge(
+            "depth",
+            "unacknowledged events, counted once per subscriber",
+        )],
+        // A lost message is retransmitted only after a timeout, so the template needs a long deadline.
+        template: Template {
+            parameters: "qos: ExactlyOnce",
+            ..Template::LONG_DEADLINE
+        },
+        ..ProtocolInfo::DEFAULT
     };
-    const GAUGES: &'static [Metric] = &[Metric::gauge(
-        "depth",
-        "unacknowledged events, counted once per subscriber",
-    )];
-    // A lost message is retransmitted only after a timeout, so the template needs a long deadline.
-    const TEMPLATE: Template = Template {
-        parameters: "qos: ExactlyOnce",
-        ..Template::LONG_DEADLINE
-    };
-    const FAULT_MODEL: FaultModel = FaultModel::CrashRecovery;
     type Port = PubSubCluster;
     type Message = Message;
     type Links = FairLoss;
 
-    fn fault_tolerance(&self, _: u32) -> Option<FaultTolerance> {
-        Some(FaultTolerance::ALL_RESTART)
+    fn fault_assumptions(&self, _: u32) -> FaultAssumptions {
+        FaultTolerance::ALL_RESTART.into()
     }
 
     /// Returns whether `node` is a client. Every node except the broker is a client.
-    fn accepts_requests(&self, node: NodeId) -> bool {
-        node != BROKER
-    }
-
-    fn role(&self, node: NodeId) -> &'static str {
-        match node {
-            BROKER => "broker",
-            _ => "client",
-        }
+    fn roles(&self) -> Roles {
+        Roles::new("client").with_node("broker", BROKER)
     }
 
     fn layers(self, node: NodeId) -> impl Layers<Self> {
@@ -103,7 +97,8 @@ impl ProtocolSpec for TopicsSettings {
                 prefetch,
                 max_backlog,
                 overflow,
-            }));
+            }))
+            .offering();
         }
         Either::Left(Client::new(ClientSettings {
             broker: BROKER,
@@ -111,6 +106,7 @@ impl ProtocolSpec for TopicsSettings {
             retry_interval,
             max_in_flight,
         }))
+        .offering()
     }
 }
 

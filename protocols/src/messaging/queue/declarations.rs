@@ -13,9 +13,9 @@ use super::{
     Binding, Exchange, ExchangeType, FieldPolicy, HeaderMatch, QueueLimit, QueueSettings,
     RoutingTable,
 };
-use crate::MAX_COUNT;
 use crate::messaging::common::fit_consumers;
 use crate::messaging::{HeaderCondition, MAX_QUEUES, MessageProperties, MessagingRequest, Publish};
+use spec::MAX_COUNT;
 
 /// The maximum number of queues. Message IDs contain a queue number, and the higher numbers are reserved for consumer
 /// groups.

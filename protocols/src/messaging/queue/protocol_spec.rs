@@ -14,15 +14,15 @@ use super::{
     AckMode, Broker, BrokerSettings, ConfirmMode, Consumer, ConsumerSettings, Message,
     MirrorSettings, Overflow, PollSettings, QueueLimit, QueueOrdering, StoreMode, StoreSettings,
 };
-use crate::MAX_COUNT;
 use crate::messaging::common::{
-    BROKER, NEED_IDEMPOTENCE, ProducerParameters, check_group, response_body, role,
+    BROKER, NEED_IDEMPOTENCE, ProducerParameters, check_group, response_body, roles,
 };
 use crate::messaging::partitioned_log::EventStyle;
 use crate::messaging::{
     Durability, MessageBody, Messaging, MessagingCluster, Producer, ProducerSettings,
     PublishStrategy, UnknownVersionPolicy,
 };
+use spec::MAX_COUNT;
 
 /// The properties that require every message to be processed.
 const NEED_PROCESSING: &[&str] = &["no_lost_message", "no_lost_event", "every_reply_received"];
@@ -146,46 +146,46 @@ pub struct QueueSpec {
 }
 
 impl ProtocolSpec for QueueSpec {
-    // After a visibility timeout, a consumer may still hold a message that the broker no longer counts.
-    const FAULT_FREE_ONLY: &'static [&'static str] = &["bounded_buffer"];
-    const FAULT_MODEL: FaultModel = FaultModel::CrashRecovery;
     const INFO: ProtocolInfo = ProtocolInfo {
         name: "Queue",
         description: "message queue with competing consumers (RabbitMQ, SQS)",
         messages: MessageComplexity::Approximate("4 per message"),
         source: "AMQP 0-9-1; Amazon SQS",
         layers: &["Producer, Broker or Consumer"],
-    };
-    const NOT_GUARANTEED: &'static [&'static str] =
-        &["partition_order", "every_record_replayed", "exact_counts"];
-    const WARNING_MARKS: &'static [&'static str] = &[
-        "visibility_timeout",
-        "heartbeat_missed",
-        "failover",
-        "dead_letter_cycle",
-    ];
-    const GAUGES: &'static [Metric] = &[
-        Metric::gauge(
-            "depth",
-            "queue depth: messages at the broker, including unacknowledged ones",
-        ),
-        Metric::gauge(
-            "queue_bytes",
-            "size of the queued messages in bytes, if `limit_bytes` limits it",
-        )
-        .with_unit(MetricUnit::Size),
-        Metric::gauge(
-            "buffer",
-            "messages that a consumer has received but not processed",
-        ),
-        Metric::gauge(
-            "in_doubt",
-            "prepared transactions whose outcome is unknown to the database or the broker",
-        ),
-    ];
-    const TEMPLATE: Template = Template {
-        parameters: "order: ByKey, in_flight: 1, visibility: \"1s\", inbox: true",
-        deadline: "10s",
+        fault_model: FaultModel::CrashRecovery,
+        // After a visibility timeout, a consumer may still hold a message that the broker no longer counts.
+        fault_free_only: &["bounded_buffer"],
+        not_guaranteed: &["partition_order", "every_record_replayed", "exact_counts"],
+        warning_marks: &[
+            "visibility_timeout",
+            "heartbeat_missed",
+            "failover",
+            "dead_letter_cycle",
+        ],
+        gauges: &[
+            Metric::gauge(
+                "depth",
+                "queue depth: messages at the broker, including unacknowledged ones",
+            ),
+            Metric::gauge(
+                "queue_bytes",
+                "size of the queued messages in bytes, if `limit_bytes` limits it",
+            )
+            .with_unit(MetricUnit::Size),
+            Metric::gauge(
+                "buffer",
+                "messages that a consumer has received but not processed",
+            ),
+            Metric::gauge(
+                "in_doubt",
+                "prepared transactions whose outcome is unknown to the database or the broker",
+            ),
+        ],
+        template: Template {
+            parameters: "order: ByKey, in_flight: 1, visibility: \"1s\", inbox: true",
+            deadline: "10s",
+        },
+        ..ProtocolInfo::DEFAULT
     };
     type Port = MessagingCluster<Messaging>;
     type Message = Message;
@@ -199,43 +199,6 @@ impl ProtocolSpec for QueueSpec {
         check_names(operation, request, self.queues.routes.as_ref());
     }
 
-    /// The broker must restart because it is the only one. A producer must restart because it holds the only copy of a
-    /// message until the broker accepts that message.
-    fn fault_tolerance(&self, _: u32) -> Option<FaultTolerance> {
-        let is_one_queue = self.queues.routes.is_none();
-        let consumers = self.queues.consumers;
-        if is_one_queue && self.mirror().is_some() {
-            return Some(FaultTolerance {
-                max_faulty: 1,
-                rule: "the broker's mirror survives",
-                faultable_nodes: (0, 0),
-            });
-        }
-        if !is_one_queue || self.heartbeat_interval.is_none() {
-            return Some(FaultTolerance::ALL_RESTART);
-        }
-        Some(FaultTolerance {
-            max_faulty: consumers - 1,
-            rule: "one consumer survives",
-            faultable_nodes: (1, consumers),
-        })
-    }
-
-    /// Returns whether `node` is a producer.
-    fn accepts_requests(&self, node: NodeId) -> bool {
-        node.0 > self.queues.consumers
-            && ![self.auxiliary_node(), self.store_node()].contains(&Some(node))
-    }
-
-    fn role(&self, node: NodeId) -> &'static str {
-        match Some(node) == self.auxiliary_node() {
-            true if self.database().is_some() => "database",
-            true => "mirror",
-            false if Some(node) == self.store_node() => "store",
-            false => role(node, self.queues.consumers),
-        }
-    }
-
     fn sample_operations(&self, _: &[Req<Self::Port>]) -> Option<&'static [Variation]> {
         // A broker with named queues drops an unroutable message unless it is mandatory.
         const ROUTED: &[Variation] = &[Variation::of(&[
@@ -244,14 +207,47 @@ impl ProtocolSpec for QueueSpec {
         self.queues.routes.is_some().then_some(ROUTED)
     }
 
+    /// The broker must restart because it is the only one. A producer must restart because it holds the only copy of a
+    /// message until the broker accepts that message.
+    fn fault_assumptions(&self, _: u32) -> FaultAssumptions {
+        let is_one_queue = self.queues.routes.is_none();
+        let consumers = self.queues.consumers;
+        if is_one_queue && self.mirror().is_some() {
+            return FaultTolerance {
+                max_faulty: 1,
+                rule: "the broker's mirror survives",
+                faultable_nodes: (0, 0),
+            }
+            .into();
+        }
+        if !is_one_queue || self.heartbeat_interval.is_none() {
+            return FaultTolerance::ALL_RESTART.into();
+        }
+        FaultTolerance {
+            max_faulty: consumers - 1,
+            rule: "one consumer survives",
+            faultable_nodes: (1, consumers),
+        }
+        .into()
+    }
+
+    /// Returns whether `node` is a producer.
+    fn roles(&self) -> Roles {
+        let auxiliary = self.database().map_or("mirror", |_| "database");
+        roles(self.queues.consumers)
+            .with_node("store", self.store_node())
+            .with_node(auxiliary, self.auxiliary_node())
+    }
+
     fn layers(self, node: NodeId) -> impl Layers<Self> {
-        if self.accepts_requests(node) || Some(node) == self.database() {
+        let layers = if self.roles().accepts_requests(node) || Some(node) == self.database() {
             Either::Left(Producer::new(self.producer()))
         } else if node == BROKER || Some(node) == self.auxiliary_node() {
             Either::Right(Either::Left(Broker::new(self.broker())))
         } else {
             Either::Right(Either::Right(Consumer::new(self.consumer(node))))
-        }
+        };
+        layers.offering()
     }
 }
 

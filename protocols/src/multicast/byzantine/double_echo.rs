@@ -23,9 +23,9 @@ use sim_core::kernel::prelude::*;
 use sim_core::kernel::text::Text;
 use spec::multicast::{ByzantineReliable, Deliver, Multicast, MulticastPort};
 
-use super::quorums::Quorums;
 use super::send_phase::{SendPhase, UNKNOWN_SENDER, WRONG_SENDER};
 use super::votes::Votes;
+use spec::byzantine::Quorums;
 
 /// A wire message of double-echo multicast.
 #[payload]
@@ -183,14 +183,15 @@ impl ProtocolSpec for DoubleEchoSettings {
         }]),
         source: "CGR 3.18; Bracha 1987",
         layers: &["DoubleEcho"],
+        fault_model: FaultModel::Byzantine,
+        ..ProtocolInfo::DEFAULT
     };
-    const FAULT_MODEL: FaultModel = FaultModel::Byzantine;
     type Port = MulticastPort<Text, ByzantineReliable>;
     type Message = DoubleEchoMessage<Text>;
     type Links = Authenticated;
 
-    fn fault_tolerance(&self, nodes: u32) -> Option<FaultTolerance> {
-        Some(self.quorums.fault_model(nodes))
+    fn fault_assumptions(&self, nodes: u32) -> FaultAssumptions {
+        self.quorums.fault_model(nodes).into()
     }
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {

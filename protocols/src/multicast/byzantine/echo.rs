@@ -20,9 +20,9 @@ use sim_core::kernel::prelude::*;
 use sim_core::kernel::text::Text;
 use spec::multicast::{Consistent, Deliver, Multicast, MulticastPort};
 
-use super::quorums::Quorums;
 use super::send_phase::{SendPhase, UNKNOWN_SENDER, WRONG_SENDER};
 use super::votes::Votes;
+use spec::byzantine::Quorums;
 
 /// A wire message of authenticated echo multicast.
 #[payload]
@@ -124,14 +124,15 @@ impl ProtocolSpec for EchoSettings {
         messages: MessageComplexity::Exact(&[MessageCost::new("n*n-1", "n*n+n", "2")]),
         source: "CGR 3.16",
         layers: &["AuthenticatedEcho"],
+        fault_model: FaultModel::Byzantine,
+        ..ProtocolInfo::DEFAULT
     };
-    const FAULT_MODEL: FaultModel = FaultModel::Byzantine;
     type Port = MulticastPort<Text, Consistent>;
     type Message = EchoMessage<Text>;
     type Links = Authenticated;
 
-    fn fault_tolerance(&self, nodes: u32) -> Option<FaultTolerance> {
-        Some(self.quorums.fault_model(nodes))
+    fn fault_assumptions(&self, nodes: u32) -> FaultAssumptions {
+        self.quorums.fault_model(nodes).into()
     }
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {

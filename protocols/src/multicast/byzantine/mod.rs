@@ -6,12 +6,10 @@
 
 mod double_echo;
 mod echo;
-mod quorums;
 mod send_phase;
 mod signed_echo;
 mod votes;
 
 pub use double_echo::{Bug as DoubleEchoBug, DoubleEcho, DoubleEchoMessage, DoubleEchoSettings};
 pub use echo::{AuthenticatedEcho, EchoMessage, EchoSettings};
-pub use quorums::Quorums;
-pub use signed_echo::{EchoSignature, SignedEcho, SignedEchoMessage, SignedEchoSettings};
+pub use signed_echo::{SignedEcho, SignedEchoMessage, SignedEchoSettings};

@@ -25,10 +25,10 @@ use sim_core::kernel::prelude::*;
 use sim_core::kernel::text::Text;
 use spec::multicast::{Consistent, Deliver, Multicast, MulticastPort};
 
-use super::quorums::Quorums;
 use super::send_phase::{SendPhase, WRONG_SENDER, check_origin};
 use crate::seen::SeenSet;
-use crate::signature::{DEALER_SECRET, Signature, SignatureKeys, SignatureScheme};
+use crate::signature::{DEALER_SECRET, Signature, SignatureKeys, SignatureScheme, SignedVote};
+use spec::byzantine::Quorums;
 
 /// Domain separation tag. It prevents a signature made for another purpose from being valid as an echo.
 const ECHO_DOMAIN: &str = "signed echo";
@@ -60,17 +60,8 @@ pub enum SignedEchoMessage<P> {
         /// The signed payload.
         payload: P,
         /// A quorum of echo signatures.
-        certificate: Vec<EchoSignature>,
+        certificate: Vec<SignedVote>,
     },
-}
-
-/// An echo signature and its signer.
-#[payload]
-pub struct EchoSignature {
-    /// The process that signed.
-    pub signer: NodeId,
-    /// Signature over the message ID and the payload.
-    pub signature: Signature,
 }
 
 /// The signed echo multicast layer of one process.
@@ -178,7 +169,7 @@ impl<P: Payload> SignedEcho<P> {
         {
             let certificate = certificate
                 .into_iter()
-                .map(|(signer, signature)| EchoSignature { signer, signature })
+                .map(|(signer, signature)| SignedVote { signer, signature })
                 .collect();
             let msg = SignedEchoMessage::Final {
                 id,
@@ -194,7 +185,7 @@ impl<P: Payload> SignedEcho<P> {
         from: NodeId,
         id: MsgId,
         payload: P,
-        certificate: &[EchoSignature],
+        certificate: &[SignedVote],
         fx: &mut impl Effects<Self>,
     ) {
         if !check_origin(from, id, fx) || self.delivered.contains(id) {
@@ -219,12 +210,12 @@ impl<P: Payload> SignedEcho<P> {
         nodes: u32,
         id: MsgId,
         payload: &P,
-        certificate: &[EchoSignature],
+        certificate: &[SignedVote],
     ) -> bool {
         let mut signers = BTreeSet::new();
         let valid_signatures = certificate
             .iter()
-            .filter(|EchoSignature { signer, signature }| {
+            .filter(|SignedVote { signer, signature }| {
                 let is_new = signer.0 < nodes && signers.insert(*signer);
                 is_new
                     && self
@@ -256,14 +247,15 @@ impl ProtocolSpec for SignedEchoSettings {
         messages: MessageComplexity::Exact(&[MessageCost::new("3*(n-1)", "3*n", "3")]),
         source: "CGR 3.17",
         layers: &["SignedEcho"],
+        fault_model: FaultModel::Byzantine,
+        ..ProtocolInfo::DEFAULT
     };
-    const FAULT_MODEL: FaultModel = FaultModel::Byzantine;
     type Port = MulticastPort<Text, Consistent>;
     type Message = SignedEchoMessage<Text>;
     type Links = Authenticated;
 
-    fn fault_tolerance(&self, nodes: u32) -> Option<FaultTolerance> {
-        Some(self.quorums.fault_model(nodes))
+    fn fault_assumptions(&self, nodes: u32) -> FaultAssumptions {
+        self.quorums.fault_model(nodes).into()
     }
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {
@@ -310,7 +302,7 @@ mod tests {
     /// Builds a `Final` message for `payload`. Its certificate contains the signatures of `signers` over
     /// `signed_payload`.
     fn final_message(id: MsgId, payload: u8, signers: &[u32], signed_payload: u8) -> Message {
-        let certificate = signers.iter().map(|signer| EchoSignature {
+        let certificate = signers.iter().map(|signer| SignedVote {
             signer: NodeId(*signer),
             signature: sign(*signer, id, signed_payload),
         });

@@ -542,8 +542,9 @@ impl ProtocolSpec for Settings {
         ]),
         source: "CDK 15.4.2; SRM, Floyd et al. 1997",
         layers: &["IpMulticast"],
+        template: Template::LONG_DEADLINE,
+        ..ProtocolInfo::DEFAULT
     };
-    const TEMPLATE: Template = Template::LONG_DEADLINE;
     type Port = MulticastPort<Text, BestEffort>;
     type Message = IpMulticastMessage<Text>;
     type Links = FairLoss;

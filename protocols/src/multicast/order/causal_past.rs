@@ -134,13 +134,14 @@ impl ProtocolSpec for CausalPastSettings {
         messages: MessageComplexity::Exact(COSTS),
         source: "CGR 3.13",
         layers: &["CausalPast", MULTICAST_LAYER],
+        ..ProtocolInfo::DEFAULT
     };
     type Port = MulticastPort<Text, CausalOrder>;
     type Message = AnyMulticastMessage<CausalPastMessage<Text>>;
     type Links = Reliable;
 
-    fn fault_tolerance(&self, nodes: u32) -> Option<FaultTolerance> {
-        self.multicast.fault_tolerance(nodes)
+    fn fault_assumptions(&self, nodes: u32) -> FaultAssumptions {
+        self.multicast.fault_tolerance(nodes).into()
     }
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {

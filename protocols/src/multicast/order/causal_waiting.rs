@@ -174,13 +174,14 @@ impl ProtocolSpec for CausalWaitingSettings {
         messages: MessageComplexity::Exact(COSTS),
         source: "CGR 3.15",
         layers: &["CausalWaiting", MULTICAST_LAYER],
+        ..ProtocolInfo::DEFAULT
     };
     type Port = MulticastPort<Text, CausalOrder>;
     type Message = AnyMulticastMessage<VectorClockMessage<Text>>;
     type Links = Reliable;
 
-    fn fault_tolerance(&self, nodes: u32) -> Option<FaultTolerance> {
-        self.multicast.fault_tolerance(nodes)
+    fn fault_assumptions(&self, nodes: u32) -> FaultAssumptions {
+        self.multicast.fault_tolerance(nodes).into()
     }
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {

@@ -136,13 +136,14 @@ impl ProtocolSpec for FifoSettings {
         messages: MessageComplexity::Exact(COSTS),
         source: "CGR 3.12",
         layers: &["FifoBySequence", MULTICAST_LAYER],
+        ..ProtocolInfo::DEFAULT
     };
     type Port = MulticastPort<Text, FifoOrder>;
     type Message = AnyMulticastMessage<FifoMessage<Text>>;
     type Links = Reliable;
 
-    fn fault_tolerance(&self, nodes: u32) -> Option<FaultTolerance> {
-        self.multicast.fault_tolerance(nodes)
+    fn fault_assumptions(&self, nodes: u32) -> FaultAssumptions {
+        self.multicast.fault_tolerance(nodes).into()
     }
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {

@@ -268,13 +268,14 @@ impl ProtocolSpec for IsisSettings {
         messages: MessageComplexity::Exact(&[MessageCost::new("3*(n-1)", "3*n", "3")]),
         source: "Birman, Joseph 1987",
         layers: &["Isis", "IdentityLink beside", MULTICAST_LAYER],
+        ..ProtocolInfo::DEFAULT
     };
     type Port = MulticastPort<Text, TotalOrder>;
     type Message = Either<PriorityProposal, AnyMulticastMessage<IsisMessage<Text>>>;
     type Links = Reliable;
 
-    fn fault_tolerance(&self, _: u32) -> Option<FaultTolerance> {
-        Some(FaultTolerance::NO_CRASH)
+    fn fault_assumptions(&self, _: u32) -> FaultAssumptions {
+        FaultTolerance::NO_CRASH.into()
     }
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {

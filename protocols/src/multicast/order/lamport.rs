@@ -173,13 +173,14 @@ impl ProtocolSpec for LamportOrderSettings {
         messages: MessageComplexity::Exact(&[MessageCost::new("n*(n-1)", "n*(n-1)", "2")]),
         source: "Lamport 1978",
         layers: &["LamportOrder"],
+        ..ProtocolInfo::DEFAULT
     };
     type Port = MulticastPort<Text, TotalOrder>;
     type Message = LamportOrderMessage<Text>;
     type Links = Fifo;
 
-    fn fault_tolerance(&self, _: u32) -> Option<FaultTolerance> {
-        Some(FaultTolerance::NO_CRASH)
+    fn fault_assumptions(&self, _: u32) -> FaultAssumptions {
+        FaultTolerance::NO_CRASH.into()
     }
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {

@@ -346,19 +346,23 @@ impl ProtocolSpec for SequencerSettings {
         ]),
         source: "Défago, Schiper, Urbán 2004",
         layers: &["FixedSequencer", "IdentityLink beside", MULTICAST_LAYER],
+        fault_free_only: &["validity", "agreement"],
+        ..ProtocolInfo::DEFAULT
     };
-    const FAULT_FREE_ONLY: &'static [&'static str] = &["validity", "agreement"];
     type Port = MulticastPort<Text, TotalOrder>;
     type Message = Either<SequencerUnicast<Text>, AnyMulticastMessage<SequencerMulticast<Text>>>;
     type Links = Reliable;
 
-    /// Returns `false` for the sequencer, whose own multicasts need fewer network messages.
-    fn has_documented_cost(&self, node: NodeId) -> bool {
-        node != self.sequencer
+    fn fault_assumptions(&self, nodes: u32) -> FaultAssumptions {
+        self.multicast.fault_tolerance(nodes).into()
     }
 
-    fn fault_tolerance(&self, nodes: u32) -> Option<FaultTolerance> {
-        self.multicast.fault_tolerance(nodes)
+    /// Returns `false` for the sequencer, whose own multicasts need fewer network messages.
+    fn instrumentation(&self) -> Instrumentation {
+        Instrumentation {
+            coordinator: Some(self.sequencer),
+            ..Instrumentation::default()
+        }
     }
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {

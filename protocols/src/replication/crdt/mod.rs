@@ -144,9 +144,10 @@ impl ProtocolSpec for CrdtSettings {
         ]),
         source: "Shapiro et al. 2011",
         layers: &["Replica"],
+        fault_model: FaultModel::CrashRecovery,
+        not_guaranteed: &["quiescent"],
+        ..ProtocolInfo::DEFAULT
     };
-    const FAULT_MODEL: FaultModel = FaultModel::CrashRecovery;
-    const NOT_GUARANTEED: &'static [&'static str] = &["quiescent"];
     type Port = Crdt;
     type Message = Message;
     type Links = FairLoss;

@@ -10,9 +10,9 @@ use sim_core::kernel::time::SimDuration;
 use spec::rpc::ErrorCause;
 use spec::services::permille;
 
-use crate::MAX_COUNT;
 use crate::rpc::backoff::{Backoff, BackoffKind};
 use crate::rpc::policy::{CallPolicy, CircuitBreakerSettings, HedgingPolicy, LoadBalancing};
+use spec::MAX_COUNT;
 
 /// One stage of a call. Each policy wraps the policies that follow it in the list.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]

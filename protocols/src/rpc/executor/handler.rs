@@ -4,6 +4,7 @@ use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 use core::fmt::Debug;
 use core::hash::Hash;
+use spec::linearizability::SequentialSpec;
 
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::random::Sampler;
@@ -13,8 +14,8 @@ use crate::rpc::caller::{CompletedCall, Hosts};
 use crate::rpc::message::CallResult;
 
 /// The result of a call to the service of the handler `H`.
-pub(crate) type ResultOf<H> = CallResult<<<H as Handler>::Service as Service>::Reply>;
-type RequestOf<H> = <<H as Handler>::Service as Service>::Request;
+pub(crate) type ResultOf<H> = CallResult<<<H as Handler>::Service as SequentialSpec>::Reply>;
+type RequestOf<H> = <<H as Handler>::Service as SequentialSpec>::Request;
 
 /// The application logic of a server, written as a coroutine that the server resumes for each job.
 pub(crate) trait Handler: Sized {
@@ -36,13 +37,13 @@ pub(crate) trait Handler: Sized {
 
     /// Merges the replies of two parallel branches, given in the order of the branches.
     fn merge(
-        first: <Self::Service as Service>::Reply,
-        second: <Self::Service as Service>::Reply,
-    ) -> <Self::Service as Service>::Reply;
+        first: <Self::Service as SequentialSpec>::Reply,
+        second: <Self::Service as SequentialSpec>::Reply,
+    ) -> <Self::Service as SequentialSpec>::Reply;
 
     /// Converts the outcome of a call to the result that the job receives.
     fn call_result(
-        call: CompletedCall<RequestOf<Self>, <Self::Service as Service>::Reply>,
+        call: CompletedCall<RequestOf<Self>, <Self::Service as SequentialSpec>::Reply>,
     ) -> ResultOf<Self> {
         call.outcome.into()
     }

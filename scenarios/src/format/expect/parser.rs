@@ -362,8 +362,8 @@ impl<'a> AssertionParser<'a> {
         match assertion {
             AssertionKind::Always { property } | AssertionKind::Eventually { property, .. } => self
                 .vocabulary
-                .cross_node_properties
-                .contains(&property.as_str()),
+                .property(property)
+                .is_some_and(|it| it.is_cross_node),
             _ => false,
         }
     }

@@ -11,15 +11,13 @@ use sim_core::kernel::property::{PropertyInfo, Quiescence};
 
 /// The names that assertions can use with one protocol: its properties, metrics, marks and message kinds.
 pub(in crate::format) struct AssertionVocabulary<'p> {
-    configured: &'p dyn ConfiguredProtocol,
+    pub(in crate::format) configured: &'p ConfiguredProtocol,
     protocol: &'static str,
     properties: Vec<PropertyInfo>,
     pub(super) metrics: Vec<MetricInfo>,
     pub(super) marks: Vec<&'static str>,
     /// The properties that do not observe the port: invariants over process states, and `confidentiality`.
     pub(super) invariants: Vec<&'static str>,
-    /// The properties whose violations cannot be attributed to a single process.
-    pub(super) cross_node_properties: &'static [&'static str],
     /// The message kinds, if they are known.
     message_kinds: Option<Vec<&'static str>>,
 }
@@ -27,16 +25,16 @@ pub(in crate::format) struct AssertionVocabulary<'p> {
 impl<'p> AssertionVocabulary<'p> {
     pub(in crate::format) fn new(
         protocol: &'static str,
-        configured: &'p dyn ConfiguredProtocol,
+        configured: &'p ConfiguredProtocol,
     ) -> AssertionVocabulary<'p> {
-        let mut properties = configured.properties();
+        let mut properties = configured.entry.properties.clone();
         if properties
             .iter()
             .all(|property| property.name != Quiescence::INFO.name)
         {
             properties.push(Quiescence::INFO);
         }
-        let mut invariants = configured.invariants();
+        let mut invariants = configured.entry.invariants.clone();
         if properties
             .iter()
             .all(|it| it.name != confidentiality::INFO.name)
@@ -44,18 +42,18 @@ impl<'p> AssertionVocabulary<'p> {
             properties.push(confidentiality::INFO);
             invariants.push(confidentiality::INFO.name);
         }
-        let is_measurable =
-            |metric: &MetricInfo| metric.name != metrics::MEMORY.name || !configured.is_opaque();
-        let metrics = metrics::available_metrics(configured.metrics());
+        let is_measurable = |metric: &MetricInfo| {
+            metric.name != metrics::MEMORY.name || !configured.entry.is_opaque
+        };
+        let metrics = metrics::available_metrics(configured.entry.metrics.clone());
         AssertionVocabulary {
             configured,
             protocol,
             properties,
             metrics: metrics.filter(is_measurable).collect(),
-            marks: configured.marks(),
+            marks: configured.entry.mark_names(),
             invariants,
-            cross_node_properties: configured.cross_node_properties(),
-            message_kinds: configured.message_kinds(),
+            message_kinds: configured.entry.message_kinds(),
         }
     }
 

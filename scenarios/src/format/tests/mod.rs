@@ -3,6 +3,7 @@
 mod codes;
 mod diagnostics;
 mod examples;
+mod fakes;
 mod files;
 mod limits;
 mod malformed;
@@ -10,136 +11,8 @@ mod reading;
 mod services;
 mod sweeps;
 
-use sim_core::kernel::property::{self, Metric, PropertyKind, RunEnd};
-use sim_core::sim::{AnyEngine, PropertyVerdict};
-
 use super::*;
-use crate::engine_builder::{Experiment, MonitorConfig, RecordedObservation};
-
-/// A fake protocol: either a multicast that requires reliable links, or a gossip protocol that does not.
-pub(super) struct FakeProtocol(ProtocolInfo);
-
-#[derive(Debug)]
-#[expect(dead_code, reason = "the fields are read through the Debug output")]
-struct Configuration {
-    relay: bool,
-    fanout: u64,
-    operations: Vec<String>,
-}
-
-pub(super) static EAGER: FakeProtocol = FakeProtocol(ProtocolInfo {
-    name: "EagerMulticast",
-    description: "relays each message on first receipt",
-    messages: super::MessageComplexity::Approximate("n(n-1)"),
-    source: "CGR 3.3",
-    layers: &["Eager", "Basic"],
-});
-
-pub(super) static GOSSIP: FakeProtocol = FakeProtocol(ProtocolInfo {
-    name: "PushGossip",
-    description: "pushes a rumor for a fixed number of rounds",
-    messages: super::MessageComplexity::Approximate("fanout n rounds"),
-    source: "",
-    layers: &["PushGossip"],
-});
-
-pub(super) const REGISTRY: [&dyn RegistryEntry; 2] = [&EAGER, &GOSSIP];
-
-impl RegistryEntry for FakeProtocol {
-    fn info(&self) -> &ProtocolInfo {
-        &self.0
-    }
-
-    fn required_links(&self) -> LinkGuarantee {
-        match self.0.name {
-            "PushGossip" => LinkGuarantee::FairLoss,
-            _ => LinkGuarantee::Reliable,
-        }
-    }
-
-    fn properties(&self) -> Vec<property::PropertyInfo> {
-        Vec::new()
-    }
-
-    fn metrics(&self) -> Vec<Metric> {
-        metrics()
-    }
-
-    fn marks(&self) -> &'static [MarkInfo] {
-        &[]
-    }
-
-    fn read(&self, args: &mut Fields<'_>) -> Box<dyn ConfiguredProtocol> {
-        let (mut relay, mut fanout) = (false, 0);
-        if self.0.name == "PushGossip" {
-            let doc = "Number of nodes that each rumor is pushed to";
-            fanout = args.field("fanout", integer(1..=100).or(3), doc);
-        } else {
-            let doc = "Relay each message to all nodes on first receipt";
-            relay = args.field("relay", flag().or(true), doc);
-        }
-        Box::new(Configuration {
-            relay,
-            fanout,
-            operations: Vec::new(),
-        })
-    }
-}
-
-fn metrics() -> Vec<Metric> {
-    vec![
-        Metric::durations("delivery_latency", ""),
-        Metric::fraction("delivery_ratio", ""),
-    ]
-}
-
-impl ConfiguredProtocol for Configuration {
-    fn read_operation(&mut self, op: &mut Fields<'_>) -> bool {
-        op.positional();
-        let payload = op.field("payload", text(), "Payload to deliver");
-        self.operations.push(payload);
-        true
-    }
-
-    fn operations(&self) -> &[&'static str] {
-        &["Multicast"]
-    }
-
-    fn properties(&self) -> Vec<property::PropertyInfo> {
-        let property = |name, number, kind| property::PropertyInfo {
-            name,
-            number,
-            kind,
-            description: "",
-        };
-        vec![
-            property("agreement", "RB4", PropertyKind::Liveness),
-            property("no_duplication", "RB2", PropertyKind::Safety),
-            property("no_creation", "RB3", PropertyKind::Safety),
-        ]
-    }
-
-    fn metrics(&self) -> Vec<Metric> {
-        metrics()
-    }
-
-    fn build_engine<'s>(&self, _: Experiment) -> Box<AnyEngine<'s>> {
-        unreachable!("fake protocols are parsed but never run")
-    }
-
-    fn check(
-        &self,
-        _: &MonitorConfig,
-        _: &[RecordedObservation],
-        _: &RunEnd,
-    ) -> Vec<PropertyVerdict> {
-        unreachable!("fake protocols are parsed but never run")
-    }
-
-    fn marks(&self) -> Vec<&'static str> {
-        vec!["delivered_via_relay"]
-    }
-}
+use fakes::REGISTRY;
 
 /// A scenario based on the first example in the documentation.
 pub(super) const EAGER_SENDER_CRASH: &str = r#"// The sender of an eager (relaying) multicast dies half-way through its send loop.

@@ -72,7 +72,7 @@ fn parses_first_example() {
     );
     assert_eq!(
         format!("{:?}", scenario.protocol),
-        "Configuration { relay: true, fanout: 0, operations: [\"hello\"] }"
+        "TypedSpec { spec: Eager { relay: true }, requests: [\"hello\"] }"
     );
 }
 

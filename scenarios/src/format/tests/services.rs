@@ -1,20 +1,21 @@
 //! Tests of `services`, names, request rates, labeled metrics and `set`, using a small protocol that can be run.
 
-use std::ops::{ControlFlow, Range};
+use std::ops::ControlFlow;
 
 use macros::Settings;
 use sim_core::kernel::prelude::*;
 use sim_core::kernel::property::{
     CheckResult, Measurement, Metric, Moment, Observation, Property, RunEnd, Violation,
 };
+use sim_core::kernel::protocol_spec::{MetricLabels, Shorthand};
 use sim_core::kernel::settings::{Named, SpannedText};
 
-use super::{EAGER, Fixture};
-use crate::format::{Fields, NodeSet, Scenario, describe, read, render_diagnostic_line};
-use crate::port_spec::{PortSpec, PropertySpec};
+use super::{Fixture, REGISTRY};
+use crate::format::{NodeSet, Scenario, describe, read, render_diagnostic_line};
 use crate::registry::Registry;
 use crate::run::{RunOptions, Verdict, run};
 use crate::search::{Failure, ScenarioLoader, shrink};
+use sim_core::kernel::port_spec::{PortSpec, PropertySpec};
 
 #[derive(Clone, Debug, Settings)]
 struct Services {
@@ -57,26 +58,33 @@ struct Pool {
 }
 
 impl ProtocolSpec for Services {
-    const INFO: ProtocolInfo = ProtocolInfo::new("Services", "ignores requests");
+    const INFO: ProtocolInfo = ProtocolInfo {
+        shorthand: Some(Shorthand {
+            field: "services",
+            help: "See `explain Services`.",
+        }),
+        ..ProtocolInfo::new("Services", "ignores requests")
+    };
     type Port = Calls;
     type Message = u32;
     type Links = FairLoss;
 
-    fn node_groups(&self) -> Vec<(String, Range<u32>)> {
+    fn roles(&self) -> Roles {
         let mut end = 0;
         let group = |(name, service): &(SpannedText, Service)| {
             end += service.replicas;
             (name.as_str().to_owned(), end - service.replicas..end)
         };
-        self.services.0.iter().map(group).collect()
+        let mut roles = Roles::new("client").with("server", 3..4);
+        roles.groups = self.services.0.iter().map(group).collect();
+        roles
     }
 
-    fn metric_labels(&self, _: &str) -> Vec<String> {
-        ["api.0", "my-api->db"].map(str::to_owned).to_vec()
-    }
-
-    fn accepts_requests(&self, node: NodeId) -> bool {
-        node.0 != 3
+    fn instrumentation(&self) -> Instrumentation {
+        Instrumentation {
+            labels: Some(Box::new(Calls)),
+            ..Instrumentation::default()
+        }
     }
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {
@@ -101,13 +109,24 @@ impl Protocol for Calls {
     fn on(&mut self, _: Event<Self>, _: &mut impl Effects<Self>) {}
 }
 
+impl MetricLabels for Calls {
+    fn labels(&self, _: &str) -> Vec<String> {
+        ["api.0", "my-api->db"].map(str::to_owned).to_vec()
+    }
+}
+
+#[derive(Settings)]
+enum Operation {
+    Call,
+}
+
 impl PortSpec for Calls {
-    const OPERATIONS: &'static [&'static str] = &["Call"];
+    type Operation = Operation;
     const LABELED_METRICS: &'static [Metric] =
         &[Metric::number("calls", ""), Metric::durations("wait", "")];
 
-    fn read(_: &mut Fields<'_>) -> Option<u32> {
-        Some(0)
+    fn request(_: Operation) -> u32 {
+        0
     }
 
     fn properties() -> Vec<PropertySpec<Calls>> {
@@ -441,7 +460,7 @@ fn invalid_input_is_reported() {
         ),
         (
             "services.api.replicas=20000000",
-            "the services need 20000001 nodes",
+            "`services` requires 20000001 nodes",
         ),
     ] {
         let errors = try_read(&fixture("").set(set)).unwrap_err();
@@ -467,9 +486,9 @@ fn invalid_input_is_reported() {
         file,
         overrides,
     } = fixture("");
-    let diagnostics = read(&sources, file, &overrides, &[&EAGER]).diagnostics;
+    let diagnostics = read(&sources, file, &overrides, &REGISTRY).diagnostics;
     assert_eq!(
-        diagnostics[0].title,
-        "`services` requires the protocol `Services`"
+        diagnostics[diagnostics.len() - 1].title,
+        "a scenario has no field `services`"
     );
 }

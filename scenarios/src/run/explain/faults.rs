@@ -65,7 +65,7 @@ impl<'a> CausalHistory<'a> {
         }
 
         // Any restart of a hosted node may matter, because its state and messages give no indication.
-        let is_opaque = self.index.scenario.protocol.is_opaque();
+        let is_opaque = self.index.scenario.protocol.entry.is_opaque;
         let is_lifecycle_event = |event: &&TraceEvent| {
             let was_reached = reached
                 .get(&event.node)
@@ -168,7 +168,7 @@ impl<'a> CausalHistory<'a> {
     /// Returns a clause that names the last file operation of a hosted node before it crashed.
     fn last_file_operation(&self, crash: &TraceEvent) -> Option<String> {
         let trace = self.index.trace;
-        let is_opaque = self.index.scenario.protocol.is_opaque();
+        let is_opaque = self.index.scenario.protocol.entry.is_opaque;
         let events = trace.events.iter().rev();
         let mut earlier =
             events.filter(|it| is_opaque && it.id < crash.id && it.node == crash.node);

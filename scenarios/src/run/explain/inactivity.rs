@@ -104,7 +104,7 @@ impl CausalHistory<'_> {
             });
         }
         // A program also receives messages from its clients, which the trace does not show as messages.
-        if !unreached.is_empty() && self.index.scenario.protocol.external_program().is_none() {
+        if !unreached.is_empty() && self.index.scenario.protocol.hosting.program.is_none() {
             steps.push(ExplanationStep {
                 event: 0,
                 text: format!("no message was ever sent to {}", node_list(&unreached)),

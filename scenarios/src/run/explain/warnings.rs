@@ -24,8 +24,9 @@ impl CausalHistory<'_> {
             _ => false,
         };
         let steps: BTreeSet<u64> = events().filter(mentions_name).map(|it| it.cause).collect();
-        let is_each_relevant =
-            self.end == u64::MAX || self.panic().is_some() || index.scenario.protocol.is_opaque();
+        let is_each_relevant = self.end == u64::MAX
+            || self.panic().is_some()
+            || index.scenario.protocol.entry.is_opaque;
         let mut found: BTreeMap<&str, Vec<&TraceEvent>> = BTreeMap::new();
         for event in events() {
             if let TraceEventKind::Mark(mark) = event.kind
@@ -33,6 +34,7 @@ impl CausalHistory<'_> {
                 && let Some(mark) = index
                     .scenario
                     .protocol
+                    .entry
                     .warning_mark(index.trace.string(mark))
             {
                 found.entry(mark.description).or_default().push(event);

@@ -88,7 +88,7 @@ impl<'a> FaultPlanner<'a> {
         // channels.
         let stream = if index == 0 { 0 } else { 3 + index };
         let mut nodes = set.resolve(self.scenario.nodes, self.draws(Purpose::Selection, stream));
-        nodes.retain(|node| Some(*node) != self.scenario.protocol.fault_exempt_node());
+        nodes.retain(|node| Some(*node) != self.scenario.protocol.roles.fault_exempt);
         nodes
     }
 
@@ -245,7 +245,7 @@ impl<'a> FaultPlanner<'a> {
         list: &mut Vec<sim::Fault>,
     ) {
         let flap = flap.map(|Flap { down, up }| (down, up));
-        let partition = match self.scenario.protocol.fault_exempt_node() {
+        let partition = match self.scenario.protocol.roles.fault_exempt {
             Some(node) => NetworkPartition::Except(node, Box::new(partition)),
             None => partition,
         };

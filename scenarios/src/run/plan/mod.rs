@@ -70,7 +70,7 @@ pub(super) fn scheduled_job(scenario: &Scenario, index: usize) -> ScheduledJob {
     let key = draw_key(&job.text, duplicates);
     let draws = DrawKey::new(scenario.seed, Purpose::Selection).at(1, key);
     let mut nodes = job.node.resolve(scenario.nodes, draws);
-    nodes.retain(|node| scenario.protocol.accepts_requests(*node));
+    nodes.retain(|node| scenario.protocol.roles.accepts_requests(*node));
     let (at, repeat) = match &job.schedule {
         RequestSchedule::Once { at } => (*at, None),
         RequestSchedule::Repeated {

@@ -20,6 +20,13 @@ pub struct PropertyInfo {
     pub kind: PropertyKind,
     /// A one-sentence statement of the property.
     pub description: &'static str,
+    /// Whether the property relates several nodes, like agreement. A violation cannot be attributed to one node.
+    pub is_cross_node: bool,
+    /// Whether the verdict depends on the time between events, and not only on their order. `stormglass explore`
+    /// rejects such a property. The deadline of a liveness property does not count.
+    pub is_timed: bool,
+    /// Whether the delivery of a forged message would violate the property. A blocked forgery then exercises it.
+    pub detects_forgery: bool,
 }
 
 impl PropertyInfo {
@@ -36,6 +43,9 @@ impl PropertyInfo {
             number,
             kind,
             description,
+            is_cross_node: false,
+            is_timed: false,
+            detects_forgery: false,
         }
     }
 
@@ -43,6 +53,33 @@ impl PropertyInfo {
     #[must_use]
     pub const fn numbered(self, number: &'static str) -> PropertyInfo {
         PropertyInfo { number, ..self }
+    }
+
+    /// Sets [`PropertyInfo::is_cross_node`].
+    #[must_use]
+    pub const fn cross_node(self) -> PropertyInfo {
+        PropertyInfo {
+            is_cross_node: true,
+            ..self
+        }
+    }
+
+    /// Sets [`PropertyInfo::is_timed`].
+    #[must_use]
+    pub const fn timed(self) -> PropertyInfo {
+        PropertyInfo {
+            is_timed: true,
+            ..self
+        }
+    }
+
+    /// Sets [`PropertyInfo::detects_forgery`].
+    #[must_use]
+    pub const fn detecting_forgery(self) -> PropertyInfo {
+        PropertyInfo {
+            detects_forgery: true,
+            ..self
+        }
     }
 
     /// Returns the properties that a scenario can assert: first those in `guaranteed`, then the remaining ones in

@@ -22,6 +22,11 @@ pub struct Metric {
     pub windowing: Windowing,
     /// A short description.
     pub description: &'static str,
+    /// The counts that explain a low value, such as the failures by cause for a success ratio.
+    pub breakdown: &'static [&'static str],
+    /// Set if the metric counts pending operations. Holds the metric that counts the completed ones. A recovery
+    /// assertion treats a period with pending operations and no completion as an outage.
+    pub completions: Option<&'static str>,
 }
 
 impl Metric {
@@ -62,6 +67,23 @@ impl Metric {
             unit: MetricUnit::Number,
             windowing: Windowing::Delta,
             description,
+            breakdown: &[],
+            completions: None,
+        }
+    }
+
+    /// Sets [`Metric::breakdown`].
+    #[must_use]
+    pub const fn with_breakdown(self, breakdown: &'static [&'static str]) -> Metric {
+        Metric { breakdown, ..self }
+    }
+
+    /// Sets [`Metric::completions`].
+    #[must_use]
+    pub const fn with_completions(self, metric: &'static str) -> Metric {
+        Metric {
+            completions: Some(metric),
+            ..self
         }
     }
 

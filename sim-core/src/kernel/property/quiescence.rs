@@ -17,12 +17,11 @@ pub struct Quiescence {
 
 impl Quiescence {
     /// The name and description of the property.
-    pub const INFO: PropertyInfo = PropertyInfo {
-        name: "quiescent",
-        number: "",
-        kind: PropertyKind::Liveness,
-        description: "Eventually no message is in flight and no timer is armed.",
-    };
+    pub const INFO: PropertyInfo = PropertyInfo::new(
+        "quiescent",
+        PropertyKind::Liveness,
+        "Eventually no message is in flight and no timer is armed.",
+    );
 }
 
 impl<P: Port> Property<P> for Quiescence {

@@ -7,6 +7,7 @@ use core::ops::RangeInclusive;
 use std::path::PathBuf;
 
 use super::{MarkInfo, Named, Reader, SpannedText, Variation};
+use crate::kernel::either::Never;
 use crate::kernel::id::NodeId;
 use crate::kernel::random::{Delay, Probability, Sampler};
 use crate::kernel::text::Text;
@@ -187,6 +188,7 @@ macro_rules! parameter_types {
 }
 
 parameter_types! {
+    Never: Kind::Choice(&Choices { options: &[], example: None });
     bool: Kind::Flag;
     u8: Kind::Integer(0..=u8::MAX as u64) => narrow;
     u16: Kind::Integer(0..=u16::MAX as u64) => narrow;

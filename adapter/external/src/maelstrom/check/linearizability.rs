@@ -7,8 +7,8 @@ use macros::payload;
 use sim_core::kernel::property::{CheckResult, RunEnd, Violation};
 use sim_core::kernel::summary::summary;
 use sim_core::kernel::time::LocalTime;
-use spec::rpc::Service;
-use spec::rpc::property::{self as search, Response, STEPS, STEPS_PER_CALL, Verdict};
+use spec::linearizability::SequentialSpec;
+use spec::linearizability::{self as search, Response, STEPS, STEPS_PER_CALL, Verdict};
 
 use super::history::{Call, History};
 use super::transactions::{self, Isolation};
@@ -29,7 +29,7 @@ struct StoreRequest {
     appends: bool,
 }
 
-impl Service for Store {
+impl SequentialSpec for Store {
     type Request = StoreRequest;
     type Reply = Outcome;
     /// A register is a list with at most one element.

@@ -11,8 +11,9 @@ mod transactions;
 use std::collections::BTreeMap;
 use std::hash::{Hash, Hasher};
 
-use scenarios::port_spec::{MetricSpec, PropertySpec};
+use sim_core::kernel::canonical::digest;
 use sim_core::kernel::histogram::Histogram;
+use sim_core::kernel::port_spec::{MetricSpec, PropertySpec};
 use sim_core::kernel::property::{
     CheckResult, Measurement, Metric, Moment, Observation, Property, PropertyInfo, PropertyKind,
     RunEnd, Violation, Windowing,
@@ -28,102 +29,125 @@ const UNSERVED_MIN: u64 = 5;
 /// A check of a whole history.
 type Check = fn(&History, &RunEnd) -> Result<CheckResult, Violation>;
 
-pub const CROSS_NODE_PROPERTIES: &[&str] = &[
-    "unique_ids",
-    "no_creation",
-    "convergence",
-    "unique_offsets",
-    "no_lost_write",
-    "monotonic_offsets",
-    "linearizability",
-    "read_uncommitted",
-    "read_committed",
-    "snapshot_isolation",
-    "serializability",
-    "strict_serializability",
-];
-
-const SAFETY: [(&str, &str, Check); 13] = [
-    (
-        "valid_responses",
-        "Every response has the type and the fields that its request requires.",
-        valid_responses,
-    ),
-    (
-        "total_availability",
-        "Every operation gets a response in time, and no error other than a failed `Cas`.",
-        total_availability,
-    ),
-    ("unique_ids", "No two generated IDs are equal.", unique_ids),
-    (
-        "no_creation",
-        "A read returns only messages that were broadcast.",
-        convergence::no_creation,
-    ),
-    (
-        "unique_offsets",
-        "Each offset of a log has one message, and each message was sent and has one offset.",
-        kafka::unique_offsets,
-    ),
-    (
-        "no_lost_write",
-        "Neither a poll nor a committed offset skips a message of a log.",
-        kafka::no_lost_write,
-    ),
-    (
-        "monotonic_offsets",
-        "Offsets increase within a poll, and across consecutive sends to one node.",
-        kafka::monotonic_offsets,
-    ),
-    (
-        "linearizability",
-        "Each operation on a key appears to take effect at one instant between its request and its response.",
-        linearizability::registers,
-    ),
-    (
-        "read_uncommitted",
-        "Transactions have no write cycles (Adya's G0).",
-        |history, _| transactions::check(history, Isolation::ReadUncommitted),
-    ),
-    (
-        "read_committed",
-        "Transactions have no aborted reads, intermediate reads or circular information flow (Adya's G1).",
-        |history, _| transactions::check(history, Isolation::ReadCommitted),
-    ),
-    (
-        "snapshot_isolation",
-        "Every dependency cycle of transactions has two adjacent anti-dependencies.",
-        |history, _| transactions::check(history, Isolation::Snapshot),
-    ),
-    (
-        "serializability",
-        "Transactions have no dependency cycles (Adya's G2).",
-        |history, _| transactions::check(history, Isolation::Serializable),
-    ),
-    (
-        "strict_serializability",
-        "Each transaction appears to take effect at one instant between its request and its response.",
-        linearizability::transactions,
-    ),
-];
-
 pub fn properties() -> Vec<PropertySpec<MaelstromPort>> {
-    let spec = |kind, (name, description, check): (_, _, Check)| {
-        PropertySpec::new(PropertyInfo::new(name, kind, description), move |overlay| {
-            HistoryChecker::new(overlay.nodes() - 1, check, kind == PropertyKind::Safety)
+    let spec = |(info, check): (PropertyInfo, Check)| {
+        PropertySpec::new(info, move |overlay| {
+            HistoryChecker::new(
+                overlay.nodes() - 1,
+                check,
+                info.kind == PropertyKind::Safety,
+            )
         })
     };
-    let description =
-        "Every read after the deadline reflects each acknowledged broadcast or addition.";
-    let convergence = spec(
-        PropertyKind::Liveness,
-        ("convergence", description, convergence::convergence),
-    );
-    SAFETY
-        .map(|it| spec(PropertyKind::Safety, it))
-        .into_iter()
-        .chain([convergence])
-        .collect()
+    checks().into_iter().map(spec).collect()
+}
+
+fn checks() -> Vec<(PropertyInfo, Check)> {
+    let safety = |name, description| PropertyInfo::new(name, PropertyKind::Safety, description);
+    vec![
+        (
+            safety(
+                "valid_responses",
+                "Every response has the type and the fields that its request requires.",
+            ),
+            valid_responses,
+        ),
+        (
+            safety(
+                "total_availability",
+                "Every operation gets a response in time, and no error other than a failed `Cas`.",
+            ),
+            total_availability,
+        ),
+        (
+            safety(
+                "unique_ids",
+                "No two generated IDs are equal.",
+            )
+            .cross_node(),
+            unique_ids,
+        ),
+        (
+            safety(
+                "no_creation",
+                "A read returns only messages that were broadcast.",
+            )
+            .cross_node(),
+            convergence::no_creation,
+        ),
+        (
+            safety(
+                "unique_offsets",
+                "Each offset of a log has one message, and each message was sent and has one offset.",
+            )
+            .cross_node(),
+            kafka::unique_offsets,
+        ),
+        (
+            safety(
+                "no_lost_write",
+                "Neither a poll nor a committed offset skips a message of a log.",
+            )
+            .cross_node(),
+            kafka::no_lost_write,
+        ),
+        (
+            safety(
+                "monotonic_offsets",
+                "Offsets increase within a poll, and across consecutive sends to one node.",
+            )
+            .cross_node(),
+            kafka::monotonic_offsets,
+        ),
+        (
+            safety(
+                "linearizability",
+                "Each operation on a key appears to take effect at one instant between its request and its response.",
+            )
+            .cross_node(),
+            linearizability::registers,
+        ),
+        (
+            safety(
+                "read_uncommitted",
+                "Transactions have no write cycles (Adya's G0).",
+            )
+            .cross_node(),
+            |history, _| transactions::check(history, Isolation::ReadUncommitted),
+        ),
+        (
+            safety(
+                "read_committed",
+                "Transactions have no aborted reads, intermediate reads or circular information flow (Adya's G1).",
+            )
+            .cross_node(),
+            |history, _| transactions::check(history, Isolation::ReadCommitted),
+        ),
+        (
+            safety(
+                "snapshot_isolation",
+                "Every dependency cycle of transactions has two adjacent anti-dependencies.",
+            )
+            .cross_node(),
+            |history, _| transactions::check(history, Isolation::Snapshot),
+        ),
+        (
+            safety(
+                "serializability",
+                "Transactions have no dependency cycles (Adya's G2).",
+            )
+            .cross_node(),
+            |history, _| transactions::check(history, Isolation::Serializable),
+        ),
+        (
+            safety(
+                "strict_serializability",
+                "Each transaction appears to take effect at one instant between its request and its response.",
+            )
+            .cross_node(),
+            linearizability::transactions,
+        ),
+(PropertyInfo::new("convergence", PropertyKind::Liveness, "Every read after the deadline reflects each acknowledged broadcast or addition.").cross_node(), convergence::convergence)]
 }
 
 pub const METRICS: MetricSpec<MaelstromPort> = MetricSpec {
@@ -204,7 +228,7 @@ fn is_served(call: &Call) -> bool {
 
 fn valid_responses(history: &History, end: &RunEnd) -> Result<CheckResult, Violation> {
     // For each kind of operation, the numbers of successes and of completions without a concurrent fault.
-    let mut counts: BTreeMap<String, (u64, u64)> = BTreeMap::new();
+    let mut counts: BTreeMap<&str, (u64, u64)> = BTreeMap::new();
     for call in history.completed() {
         if let Some(Outcome::Invalid(reason)) = call.outcome() {
             return Err(call.violation(format_args!(
@@ -214,7 +238,7 @@ fn valid_responses(history: &History, end: &RunEnd) -> Result<CheckResult, Viola
         }
         let (start, finish) = (call.invoked.at, call.end().at);
         let is_undisturbed = end.disruptions.longest_wait(start, finish) == finish.since(start);
-        let (successes, completions) = counts.entry(call.operation.name()).or_default();
+        let (successes, completions) = counts.entry(digest(&call.operation).kind).or_default();
         *successes += u64::from(is_served(call));
         *completions += u64::from(is_undisturbed);
     }

@@ -50,8 +50,8 @@ fn verdict(property: &str, entries: &[Entry]) -> String {
         within: SimDuration::from_secs(10),
         disruptions: Disruptions::new(),
     };
-    let check = SAFETY.iter().find(|it| it.0 == property);
-    match check.map_or(convergence::convergence as Check, |it| it.2)(&history, &end) {
+    let check = checks().into_iter().find(|it| it.0.name == property);
+    match check.expect("the property should exist").1(&history, &end) {
         Ok(CheckResult::Held(_)) => "held".to_owned(),
         Ok(CheckResult::Pending(_)) => "pending".to_owned(),
         Ok(_) => "not exercised".to_owned(),

@@ -16,10 +16,10 @@ properties! {
         "Once all correct processes have proposed, each of them eventually decides.";
     Safety abort_validity("NBAC2") => abort_validity(),
         "A process decides to abort only if some process has proposed that, or has crashed.";
-    Safety commit_validity("NBAC3") => commit_validity(nodes),
+    Safety commit_validity("NBAC3") [cross_node] => commit_validity(nodes),
         "A process decides to commit only if all processes have proposed that.";
     Safety integrity("NBAC4") => integrity(),
         "No process decides twice. Repeating a logged decision at recovery does not count.";
-    Safety uniform_agreement("NBAC5") => uniform_agreement(),
+    Safety uniform_agreement("NBAC5") [cross_node] => uniform_agreement(),
         "No two processes, correct or faulty, decide differently.";
 }

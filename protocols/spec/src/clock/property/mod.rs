@@ -31,9 +31,9 @@ properties! {
     const OF_TIMESTAMPS;
     fn timestamp_checker<P: Payload, T: Timestamp, G: Guarantees>() -> Clocked<P, T, G>;
 
-    Safety consistent_with_causality => ClockCondition::new(Rule::Consistent),
+    Safety consistent_with_causality [cross_node] => ClockCondition::new(Rule::Consistent),
         "Clock condition: if one event happened before another, it has the smaller timestamp.";
-    Safety characterizes_causality => ClockCondition::new(Rule::Characterizes),
+    Safety characterizes_causality [cross_node] => ClockCondition::new(Rule::Characterizes),
         "One event has a smaller timestamp than another if and only if it happened before the other.";
 }
 

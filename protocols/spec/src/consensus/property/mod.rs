@@ -62,8 +62,8 @@ properties! {
         "If a process decides a value, some process has proposed it.";
     Safety integrity("C3") as INTEGRITY => integrity(),
         "No process decides twice. Repeating a logged decision at recovery does not count.";
-    Safety agreement("C4") as AGREEMENT => agreement(),
+    Safety agreement("C4") [cross_node] as AGREEMENT => agreement(),
         "No two correct processes decide differently.";
-    Safety uniform_agreement("UC4") as UNIFORM_AGREEMENT => uniform_agreement(),
+    Safety uniform_agreement("UC4") [cross_node] as UNIFORM_AGREEMENT => uniform_agreement(),
         "No two processes, correct or faulty, decide differently.";
 }

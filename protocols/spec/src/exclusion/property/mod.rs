@@ -19,11 +19,11 @@ properties! {
     pub const ASSERTABLE;
     pub fn checker() -> Exclusion;
 
-    Safety mutual_exclusion("ME1") => mutual_exclusion(),
+    Safety mutual_exclusion("ME1") [cross_node] => mutual_exclusion(),
         "At most one process is in the critical section at any time.";
     Liveness eventual_grant("ME2") => EventualGrant::default(),
         "Every correct process that requests the critical section eventually enters it.";
-    Safety request_order("ME3") => request_order(),
+    Safety request_order("ME3") [cross_node, timed] => request_order(),
         "Processes enter in the order of their requests. This holds only if each request reaches the other \
             processes before the next one is made.";
 }

@@ -9,7 +9,7 @@ properties! {
     pub const ASSERTABLE;
     pub fn checker() -> Lease;
 
-    Safety mutual_exclusion("ME1") => mutual_exclusion(),
+    Safety mutual_exclusion("ME1") [cross_node] => mutual_exclusion(),
         "At most one process holds the lease at any time.";
     Liveness eventual_grant("ME2") => EventualGrant::default(),
         "Every correct process that requests the lease eventually acquires it.";

@@ -112,11 +112,11 @@ properties! {
         "If a correct process sends a message to a correct process, the receiver eventually delivers it.";
     Safety no_duplication("PL2") as NO_DUPLICATION => no_duplication(overlay.clone()),
         "No process delivers a message more than once. Repeating a logged delivery at recovery does not count.";
-    Safety no_creation("PL3") as NO_CREATION => no_creation(overlay.clone(), true),
+    Safety no_creation("PL3") [detecting_forgery] as NO_CREATION => no_creation(overlay.clone(), true),
         "If a process delivers a message with sender p, then p previously sent that message to it.";
     Safety fifo_delivery("FPL4") as FIFO_DELIVERY => FifoDelivery::new(MessageLedger::new(overlay)),
         "If a process sends two messages to the same process, the later is not delivered before the earlier.";
-    Safety authenticity("AL3") as AUTHENTICITY => no_creation(overlay.clone(), false),
+    Safety authenticity("AL3") [detecting_forgery] as AUTHENTICITY => no_creation(overlay.clone(), false),
         "If a process delivers a message with a correct sender p, then p previously sent that message to it.";
 }
 

@@ -161,7 +161,7 @@ properties! {
     const ALL;
     fn port_checker<P: Payload>(nodes: u32, receivers: RequiredReceivers) -> Port<P>;
 
-    Safety no_creation("RB3") as NO_CREATION => no_creation(),
+    Safety no_creation("RB3") [detecting_forgery] as NO_CREATION => no_creation(),
         "If a process delivers a message with sender p, then p previously multicast it.";
     Safety no_duplication("RB2") as NO_DUPLICATION => NoDuplication::new(MessageTable::new(nodes)),
         "No message is delivered more than once. Repeating a logged delivery at recovery does not count.";
@@ -178,12 +178,12 @@ properties! {
         "If a process multicasts one message before another, no correct process delivers the second unless it has delivered the first.";
     Safety causal_order("CRB5") as CAUSAL_ORDER => MulticastOrder::causal(nodes),
         "No process delivers a message unless it has delivered every message that potentially caused it.";
-    Safety total_order("TOB5") as TOTAL_ORDER => TotalOrderChecker::new(nodes),
+    Safety total_order("TOB5") [cross_node] as TOTAL_ORDER => TotalOrderChecker::new(nodes),
         "If two correct processes deliver the same two messages, they deliver them in the same order.";
     // This differs from `no_creation` only for Byzantine processes, which the checker ignores.
-    Safety integrity("BCB3") as INTEGRITY => no_creation(),
+    Safety integrity("BCB3") [detecting_forgery] as INTEGRITY => no_creation(),
         "If a correct process delivers a message with a correct sender p, then p previously multicast it.";
-    Safety consistency("BCB4") as CONSISTENCY => consistency(nodes),
+    Safety consistency("BCB4") [cross_node] as CONSISTENCY => consistency(nodes),
         "No two correct processes deliver different messages for one multicast, even if its sender is Byzantine.";
     Liveness totality("BRB5") as TOTALITY => Totality::new(nodes),
         "If some correct process delivers a message, every correct process eventually delivers a message.";

@@ -1,14 +1,10 @@
 //! The atomicity (linearizability) property of a register.
-//!
-//! A register is a service with two operations, so this module delegates to the [RPC
-//! checker](crate::rpc::property::Linearizability).
 
 use alloc::collections::BTreeMap;
 use alloc::vec;
 use alloc::vec::Vec;
 use core::marker::PhantomData;
 
-use sim_core::kernel::either::Either;
 use sim_core::kernel::id::NodeId;
 use sim_core::kernel::port::{Guarantee, Payload};
 use sim_core::kernel::property::{
@@ -17,9 +13,8 @@ use sim_core::kernel::property::{
 use sim_core::kernel::time::LocalTime;
 
 use super::calls::{OperationEvent, OperationTracker};
+use crate::linearizability::{CallKey, OnlineChecker, SequentialSpec};
 use crate::register::port::{Register, RegisterOperation, Reply};
-use crate::rpc::property::Linearizability as OfCalls;
-use crate::rpc::{CallEvent, CallOutcome, IdempotencyKey, Rpc, Service};
 
 /// The sequential specification of a register: a read returns the last value written.
 #[derive(Debug)]
@@ -50,7 +45,7 @@ impl<V> core::hash::Hash for SequentialRegister<V> {
     fn hash<H: core::hash::Hasher>(&self, _: &mut H) {}
 }
 
-impl<V: Payload> Service for SequentialRegister<V> {
+impl<V: Payload> SequentialSpec for SequentialRegister<V> {
     type Request = RegisterOperation<V>;
     type Reply = Reply<V>;
     type State = Vec<V>;
@@ -77,11 +72,22 @@ impl<V: Payload> Service for SequentialRegister<V> {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Linearizability<V: Payload> {
     calls: OperationTracker<V>,
-    checker: OfCalls<SequentialRegister<V>>,
+    checker: OnlineChecker<SequentialRegister<V>, OperationId>,
     /// The last completed write. When a read is invoked, this field is copied into `written_before_read`. If that read
     /// causes a violation, the report cites the copied write as the conflicting event.
     last_write: Ignored<Option<CompletedWrite<V>>>,
     written_before_read: Ignored<BTreeMap<(NodeId, u32), CompletedWrite<V>>>,
+}
+
+/// A node and the number of one of its operations.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, derive_more::Display)]
+#[display("#{}.{_1}", _0.0)]
+struct OperationId(NodeId, u32);
+
+impl CallKey for OperationId {
+    fn client(self) -> NodeId {
+        self.0
+    }
 }
 
 /// The completion time and the value of a write.
@@ -99,21 +105,10 @@ impl<V: Payload> Linearizability<V> {
     pub const fn new() -> Self {
         Linearizability {
             calls: OperationTracker::new(),
-            checker: OfCalls::new(),
+            checker: OnlineChecker::new(),
             last_write: Ignored(None),
             written_before_read: Ignored(BTreeMap::new()),
         }
-    }
-
-    fn forward(
-        &mut self,
-        moment: Moment,
-        node: NodeId,
-        event: CallEvent<RegisterOperation<V>, Reply<V>>,
-    ) -> Result<(), Violation> {
-        let indication = Either::Left(event);
-        let observation = Observation::<Rpc<SequentialRegister<V>>>::Indicated(node, &indication);
-        self.checker.observe(moment, &observation)
     }
 }
 
@@ -123,26 +118,16 @@ impl<V: Payload, G: Guarantee> Property<Register<V, G>> for Linearizability<V> {
         moment: Moment,
         observation: &Observation<'_, Register<V, G>>,
     ) -> Result<(), Violation> {
-        let key = |client, seq| IdempotencyKey {
-            client,
-            incarnation: 0,
-            seq,
-            subcall: 0,
-        };
         let operation_event = self.calls.observe(moment, observation);
-        let (Observation::Requested(node, _) | Observation::Indicated(node, _)) = *observation
-        else {
-            // The RPC checker ignores all calls of a Byzantine client, but here such a client's later writes may still
-            // take effect. Report the fault as a crash instead, so that the checker treats those writes as pending.
-            let fault = match *observation {
-                Observation::Byzantine(node) | Observation::Excluded(node) => {
-                    Some(Observation::Crashed(node))
-                }
-                _ => observation.project(|_| None, |_| None),
-            };
-            return fault.map_or(Ok(()), |fault| self.checker.observe(moment, &fault));
+        let node = match *observation {
+            Observation::Requested(node, _) | Observation::Indicated(node, _) => node,
+            // The writes of such a node may still take effect.
+            Observation::Crashed(node)
+            | Observation::Byzantine(node)
+            | Observation::Excluded(node) => return self.checker.abandon_client(moment, node),
+            _ => return Ok(()),
         };
-        let (event, missed) = match operation_event {
+        let (mut result, missed) = match operation_event {
             OperationEvent::Begun(call) => {
                 if let (RegisterOperation::Read, Some(written)) =
                     (&call.operation, &*self.last_write)
@@ -150,12 +135,9 @@ impl<V: Payload, G: Guarantee> Property<Register<V, G>> for Linearizability<V> {
                     self.written_before_read
                         .insert((node, call.number), written.clone());
                 }
-                let event = CallEvent::Started {
-                    key: key(node, call.number),
-                    request: call.operation,
-                    deadline: None,
-                };
-                (event, None)
+                self.checker
+                    .invoke(moment, OperationId(node, call.number), &call.operation);
+                (Ok(()), None)
             }
             OperationEvent::Ended(call, reply) => {
                 let prior_write = self.written_before_read.remove(&(node, call.number));
@@ -169,20 +151,16 @@ impl<V: Payload, G: Guarantee> Property<Register<V, G>> for Linearizability<V> {
                     }
                     Reply::Changed(_) => None,
                 };
-                let event = CallEvent::Finished {
-                    key: key(node, call.number),
-                    outcome: CallOutcome::Success(reply.clone()),
-                    attempts: 1,
-                };
-                (event, missed.map(|(at, _)| at))
+                let result =
+                    self.checker
+                        .reply(moment, OperationId(node, call.number), reply.clone());
+                (result, missed.map(|(at, _)| at))
             }
             OperationEvent::Other => return Ok(()),
         };
-        let mut result = self.forward(moment, node, event);
         if self.calls.is_untrusted(node) {
             // This operation will never complete, so treat it like one that a crash interrupted.
-            result =
-                result.and_then(|()| self.checker.observe(moment, &Observation::Crashed(node)));
+            result = result.and_then(|()| self.checker.abandon_client(moment, node));
         }
         result.map_err(|violation| Violation {
             conflicts_with: violation.conflicts_with.or(missed),
@@ -190,7 +168,7 @@ impl<V: Payload, G: Guarantee> Property<Register<V, G>> for Linearizability<V> {
         })
     }
 
-    fn finish(&mut self, end: &RunEnd) -> CheckResult {
-        self.checker.finish(end)
+    fn finish(&mut self, _: &RunEnd) -> CheckResult {
+        self.checker.finish()
     }
 }

@@ -62,9 +62,9 @@ properties! {
         "Every operation that a correct process invokes eventually completes.";
     Safety regularity("ONRR2") => Regularity::<V>::new(),
         "A read returns the last value written, or the value of a concurrent write.";
-    Safety read_order("ONAR3") => read_order(),
+    Safety read_order("ONAR3") [cross_node] => read_order(),
         "No read returns an older value than a read that completed before it began.";
-    Safety linearizability("NNAR2") as LINEARIZABILITY => Linearizability::<V>::new(),
+    Safety linearizability("NNAR2") [cross_node] as LINEARIZABILITY => Linearizability::<V>::new(),
         "Every operation appears to take effect atomically between its invocation and its response.";
     Safety no_lost_update as NO_LOST_UPDATE => no_lost_update(WriteScope::Any),
         "No write is overridden by a value that its writer had already seen.";

@@ -23,11 +23,11 @@ properties! {
     pub const ASSERTABLE;
     pub fn checker<C: Payload>() -> ReplicatedLog<C>;
 
-    Safety log_agreement => log_agreement(),
+    Safety log_agreement [cross_node] => log_agreement(),
         "No two processes commit different commands at one index, and none skips a command that another commits, in any incarnation.";
     Safety log_order => log_order(),
         "Within one incarnation, a process commits each command once and in log order.";
-    Safety single_leader => single_leader(),
+    Safety single_leader [cross_node] => single_leader(),
         "No two different leaders are ever reported for one term.";
     Liveness no_lost_command => no_lost_command(),
         "Every command that is submitted to a correct process is eventually committed.";

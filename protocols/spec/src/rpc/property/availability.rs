@@ -46,7 +46,7 @@ impl Availability {
             "periods in which a call was pending or had failed and no call succeeded; `max(downtime)` is the longest outage",
         )
         .with_windowing(Windowing::WholeRun),
-        Metric::number("pending_calls", "remote calls that have begun and not ended")
+        Metric::number("pending_calls", "remote calls that have begun and not ended").with_completions("completed_calls")
             .with_windowing(Windowing::LastValue),
         Metric::number("completed_calls", "remote calls that ended, with any outcome"),
         Metric::number("rejected_calls", "remote calls that the server rejected"),

@@ -34,7 +34,8 @@ impl CallMetrics {
         Metric::fraction(
             "success_ratio",
             "fraction of the completed calls that succeeded",
-        ),
+        )
+        .with_breakdown(&super::Availability::FAILURES),
         Metric::per_second("throughput", "successful calls per second of virtual time"),
     ];
 }

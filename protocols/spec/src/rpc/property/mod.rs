@@ -35,10 +35,7 @@ pub(crate) use every_call_answered::EveryCallAnswered;
 use exactly_once_effect::ExactlyOnceEffect;
 use honest_outcome::HonestOutcome;
 pub use latency::Latency;
-pub use linearizability::{
-    IllegalResponse, Linearizability, Operation, Response, STEPS, STEPS_PER_CALL, Verdict, check,
-    check_within,
-};
+pub use linearizability::Linearizability;
 use no_lost_call::NoLostCall;
 pub use single_writer::SingleWriter;
 
@@ -47,7 +44,7 @@ properties! {
     pub const ASSERTABLE;
     pub fn checker<S: Service>(_nodes: u32) -> Rpc<S>;
 
-    Safety at_most_once_effect => AtMostOnceEffect::default(),
+    Safety at_most_once_effect [cross_node] => AtMostOnceEffect::default(),
         "No call takes effect twice, on any server. Repeating a logged effect at recovery does not count.";
     Liveness exactly_once_effect => ExactlyOnceEffect::<S>::new(),
         "Every call that succeeds or starts at a correct client eventually takes effect exactly once, and no server loses an effect.";
@@ -55,13 +52,13 @@ properties! {
         "Every call that starts at a correct client is eventually executed.";
     Liveness every_call_answered => EveryCallAnswered::<S>::new(),
         "Every call that is submitted to a correct client starts and eventually ends with some outcome.";
-    Safety honest_outcome => HonestOutcome::<S>::new(),
+    Safety honest_outcome [cross_node] => HonestOutcome::<S>::new(),
         "If a call succeeds, a server executed it and sent that response. If it is rejected or fails, no correct \
             server ever executes it.";
-    Safety deadline_respected => DeadlineRespected::<S>::new(),
+    Safety deadline_respected [timed] => DeadlineRespected::<S>::new(),
         "A call ends by its deadline, provided that the client's clock is accurate.";
-    Safety single_writer => SingleWriter::default(),
+    Safety single_writer [cross_node] => SingleWriter::default(),
         "No write under an older lease takes effect after one under a later lease.";
-    Safety linearizability => Linearizability::<S>::new(),
+    Safety linearizability [cross_node] => Linearizability::<S>::new(),
         "Each call appears to take effect atomically between its invocation and its response.";
 }

@@ -1,5 +1,6 @@
 //! A bank account service.
 
+use crate::linearizability::SequentialSpec;
 use alloc::collections::BTreeMap;
 
 use macros::payload;
@@ -40,7 +41,7 @@ pub enum BankReply {
     InsufficientFunds(u64),
 }
 
-impl Service for Bank {
+impl SequentialSpec for Bank {
     type Request = BankRequest;
     type Reply = BankReply;
     type State = BTreeMap<Text, u64>;
@@ -75,3 +76,5 @@ impl Service for Bank {
         !matches!(reply, BankReply::InsufficientFunds(_))
     }
 }
+
+impl Service for Bank {}

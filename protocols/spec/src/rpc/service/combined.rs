@@ -1,5 +1,6 @@
 //! Hosts two services on one server.
 
+use crate::linearizability::SequentialSpec;
 use core::marker::PhantomData;
 
 use serde::{Deserialize, Serialize};
@@ -25,7 +26,7 @@ pub struct CombinedState<A, B> {
     right: B,
 }
 
-impl<A: Service, B: Service> Service for Combined<A, B> {
+impl<A: Service, B: Service> SequentialSpec for Combined<A, B> {
     fn is_time_dependent(request: &Self::Request) -> bool {
         match request {
             Either::Left(request) => A::is_time_dependent(request),
@@ -51,6 +52,24 @@ impl<A: Service, B: Service> Service for Combined<A, B> {
         }
     }
 
+    fn object_id(request: &Self::Request) -> u64 {
+        match request {
+            Either::Left(request) => A::object_id(request).wrapping_mul(2),
+            Either::Right(request) => B::object_id(request).wrapping_mul(2).wrapping_add(1),
+        }
+    }
+
+    fn took_effect(request: &Self::Request, reply: &Self::Reply) -> bool {
+        match (request, reply) {
+            (Either::Left(request), Either::Left(reply)) => A::took_effect(request, reply),
+            (Either::Right(request), Either::Right(reply)) => B::took_effect(request, reply),
+            // A reply from the wrong service does not belong to this request.
+            _ => false,
+        }
+    }
+}
+
+impl<A: Service, B: Service> Service for Combined<A, B> {
     fn follow_up(
         first_request: &Self::Request,
         request: &Self::Request,
@@ -68,26 +87,10 @@ impl<A: Service, B: Service> Service for Combined<A, B> {
         }
     }
 
-    fn object_id(request: &Self::Request) -> u64 {
-        match request {
-            Either::Left(request) => A::object_id(request).wrapping_mul(2),
-            Either::Right(request) => B::object_id(request).wrapping_mul(2).wrapping_add(1),
-        }
-    }
-
     fn fencing_token(request: &Self::Request) -> Option<FencingToken> {
         match request {
             Either::Left(request) => A::fencing_token(request),
             Either::Right(request) => B::fencing_token(request),
-        }
-    }
-
-    fn took_effect(request: &Self::Request, reply: &Self::Reply) -> bool {
-        match (request, reply) {
-            (Either::Left(request), Either::Left(reply)) => A::took_effect(request, reply),
-            (Either::Right(request), Either::Right(reply)) => B::took_effect(request, reply),
-            // A reply from the wrong service does not belong to this request.
-            _ => false,
         }
     }
 }

@@ -1,5 +1,6 @@
 //! A counter service.
 
+use crate::linearizability::SequentialSpec;
 use core::fmt;
 
 use macros::payload;
@@ -35,7 +36,7 @@ impl fmt::Display for CounterReply {
     }
 }
 
-impl Service for Counter {
+impl SequentialSpec for Counter {
     type Request = CounterRequest;
     type Reply = CounterReply;
     type State = i64;
@@ -51,3 +52,5 @@ impl Service for Counter {
         *request == CounterRequest::Read
     }
 }
+
+impl Service for Counter {}

@@ -6,6 +6,7 @@
 //!
 //! Sources: Gray and Cheriton 1989 (leases); Burrows 2006, §2.4 (Chubby's sequencers, which are fencing tokens).
 
+use crate::linearizability::SequentialSpec;
 use macros::payload;
 use serde::{Deserialize, Serialize};
 use sim_core::kernel::text::Text;
@@ -87,7 +88,7 @@ pub struct FencedState {
     expires_at: Option<LocalTime>,
 }
 
-impl Service for FencedRegister {
+impl SequentialSpec for FencedRegister {
     fn is_time_dependent(_: &FencedRequest) -> bool {
         true
     }
@@ -132,6 +133,12 @@ impl Service for FencedRegister {
         *request == FencedRequest::ReadRegister
     }
 
+    fn took_effect(_: &FencedRequest, reply: &FencedReply) -> bool {
+        !matches!(reply, FencedReply::Busy | FencedReply::StaleToken(_))
+    }
+}
+
+impl Service for FencedRegister {
     fn follow_up(
         first_request: &FencedRequest,
         request: &FencedRequest,
@@ -159,9 +166,5 @@ impl Service for FencedRegister {
             FencedRequest::Write { token, .. } => Some(*token),
             _ => None,
         }
-    }
-
-    fn took_effect(_: &FencedRequest, reply: &FencedReply) -> bool {
-        !matches!(reply, FencedReply::Busy | FencedReply::StaleToken(_))
     }
 }

@@ -1,5 +1,6 @@
 //! A key-value store with compare-and-set.
 
+use crate::linearizability::SequentialSpec;
 use alloc::collections::BTreeMap;
 
 use macros::payload;
@@ -64,7 +65,7 @@ pub enum KeyValueReply {
     VersionMismatch(u64),
 }
 
-impl Service for KeyValue {
+impl SequentialSpec for KeyValue {
     type Request = KeyValueRequest;
     type Reply = KeyValueReply;
     type State = BTreeMap<Text, (Text, u64)>;
@@ -94,6 +95,23 @@ impl Service for KeyValue {
         )
     }
 
+    fn took_effect(_: &Self::Request, reply: &KeyValueReply) -> bool {
+        !matches!(reply, KeyValueReply::VersionMismatch(_))
+    }
+
+    /// Returns the FNV-1a hash of the key.
+    fn object_id(request: &Self::Request) -> u64 {
+        let hash_byte =
+            |hash: u64, byte: u8| (hash ^ u64::from(byte)).wrapping_mul(0x100_0000_01b3);
+        request
+            .key()
+            .as_str()
+            .bytes()
+            .fold(0xcbf2_9ce4_8422_2325, hash_byte)
+    }
+}
+
+impl Service for KeyValue {
     fn follow_up(
         first_request: &Self::Request,
         request: &Self::Request,
@@ -116,20 +134,5 @@ impl Service for KeyValue {
             version,
             value,
         })
-    }
-
-    fn took_effect(_: &Self::Request, reply: &KeyValueReply) -> bool {
-        !matches!(reply, KeyValueReply::VersionMismatch(_))
-    }
-
-    /// Returns the FNV-1a hash of the key.
-    fn object_id(request: &Self::Request) -> u64 {
-        let hash_byte =
-            |hash: u64, byte: u8| (hash ^ u64::from(byte)).wrapping_mul(0x100_0000_01b3);
-        request
-            .key()
-            .as_str()
-            .bytes()
-            .fold(0xcbf2_9ce4_8422_2325, hash_byte)
     }
 }

@@ -9,13 +9,7 @@ mod counter;
 mod fenced;
 mod key_value;
 
-use core::fmt::Debug;
-use core::hash::Hash;
-
-use serde::Serialize;
-use serde::de::DeserializeOwned;
-use sim_core::kernel::port::Payload;
-use sim_core::kernel::time::LocalTime;
+use crate::linearizability::SequentialSpec;
 
 pub use bank::{Bank, BankReply, BankRequest};
 pub use combined::{Combined, CombinedState};
@@ -26,37 +20,15 @@ pub use key_value::{KeyValue, KeyValueReply, KeyValueRequest};
 /// A deterministic state machine that clients call remotely.
 ///
 /// ```
-/// use spec::rpc::{Counter, CounterReply, CounterRequest, Service};
+/// use spec::rpc::{Counter, CounterReply, CounterRequest};
+/// use spec::linearizability::SequentialSpec;
 /// use sim_core::kernel::time::LocalTime;
 ///
 /// let (mut state, now) = (Default::default(), LocalTime::default());
 /// assert_eq!(Counter::apply(&mut state, &CounterRequest::Add(2), now), CounterReply::Value(2));
 /// assert!(Counter::is_read_only(&CounterRequest::Read));
 /// ```
-pub trait Service: Clone + Default + Eq + Hash + Debug + 'static {
-    /// Returns whether the reply to this request, or to other requests for the same object, depends on the time. If so,
-    /// the order of the requests alone does not determine the replies.
-    fn is_time_dependent(_request: &Self::Request) -> bool {
-        false
-    }
-
-    /// The request type.
-    type Request: Payload;
-    /// The reply type. It includes application errors, such as insufficient funds.
-    type Reply: Payload;
-    /// The durable state. Its default value is the initial state.
-    type State: Clone + Default + Eq + Hash + Debug + Serialize + DeserializeOwned + 'static;
-
-    /// Applies a request to the state. `now` is the time on the server's wall clock.
-    ///
-    /// The result must depend only on the arguments, because the server applies each request twice: once in memory and
-    /// once on disk.
-    fn apply(state: &mut Self::State, request: &Self::Request, now: LocalTime) -> Self::Reply;
-
-    /// Returns whether the request is read-only in every state. The server may execute such a request repeatedly, and
-    /// does not record it.
-    fn is_read_only(request: &Self::Request) -> bool;
-
+pub trait Service: SequentialSpec {
     /// Returns the client's next step after it receives `reply` to `request`. `first_request` is the request that
     /// started the operation. The default is [`FollowUp::Done`].
     fn follow_up(
@@ -67,23 +39,9 @@ pub trait Service: Clone + Default + Eq + Hash + Debug + 'static {
         FollowUp::Done
     }
 
-    /// Returns the ID of the object that the request accesses. Each object's history is checked separately, so a
-    /// request must access only one object.
-    fn object_id(_request: &Self::Request) -> u64 {
-        0
-    }
-
     /// Returns the request's fencing token if it is a write under a lease.
     fn fencing_token(_request: &Self::Request) -> Option<FencingToken> {
         None
-    }
-
-    /// Returns `false` if the reply shows that the service rejected the request without changing its state.
-    ///
-    /// If this method returns `false` for a request and a reply, [`Service::apply`] must leave the state unchanged
-    /// whenever it returns that reply to that request. The linearizability checker relies on this rule.
-    fn took_effect(_request: &Self::Request, _reply: &Self::Reply) -> bool {
-        true
     }
 }
 
@@ -100,6 +58,8 @@ pub enum FollowUp<R> {
 
 #[cfg(test)]
 mod tests {
+    use sim_core::kernel::time::LocalTime;
+
     use super::*;
     use sim_core::kernel::text::Text;
     use sim_core::kernel::time::SimDuration;

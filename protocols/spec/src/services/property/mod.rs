@@ -21,7 +21,7 @@ properties! {
 
     Liveness every_call_answered => OnRpc(EveryCallAnswered::<Rows>::new()),
         "Every call that starts at a correct client eventually ends with some outcome.";
-    Safety at_most_once_effect => OnRpc(AtMostOnceEffect::default()),
+    Safety at_most_once_effect [cross_node] => OnRpc(AtMostOnceEffect::default()),
         "No `Write` step takes effect twice for one call of a client.";
     Safety read_your_writes => Session::new(Guarantee::ReadYourWrites),
         "A read returns a version at least as recent as the client's writes to that key that succeeded before the read began.";

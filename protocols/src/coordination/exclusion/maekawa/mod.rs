@@ -158,13 +158,14 @@ impl ProtocolSpec for MaekawaSettings {
         ),
         source: "Maekawa 1985, Sanders 1987",
         layers: &["AutoExit", "Maekawa"],
+        ..ProtocolInfo::DEFAULT
     };
     type Port = Exclusion;
     type Message = Message;
     type Links = Fifo;
 
-    fn fault_tolerance(&self, _: u32) -> Option<FaultTolerance> {
-        Some(FaultTolerance::NO_CRASH)
+    fn fault_assumptions(&self, _: u32) -> FaultAssumptions {
+        FaultTolerance::NO_CRASH.into()
     }
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {

@@ -6,11 +6,11 @@ use sim_core::kernel::prelude::*;
 use sim_core::kernel::property::Metric;
 
 use super::{Acks, IsrServer, Message, ServerSettings};
-use crate::MAX_COUNT;
 use crate::link::SharedLink;
 use crate::messaging::partitioned_log::log_settings::LogSettings;
 use crate::messaging::partitioned_log::{Partitioned, PartitionedLogSettings, PerPartition};
 use crate::messaging::{Messaging, MessagingCluster};
+use spec::MAX_COUNT;
 
 /// The controller node, which elects the leader of each partition.
 const CONTROLLER: NodeId = NodeId(0);
@@ -61,29 +61,30 @@ pub struct InSyncSettings {
 }
 
 impl ProtocolSpec for InSyncSettings {
-    const FAULT_MODEL: FaultModel = FaultModel::CrashRecovery;
     const INFO: ProtocolInfo = ProtocolInfo {
         name: "InSyncReplicas",
         description: "Kafka-style partitioned log with in-sync replicas (ISR)",
         messages: MessageComplexity::Approximate("6 per record, plus 2 per write and follower"),
         source: "Wang et al. 2015; Apache Kafka",
         layers: &["Client, Broker or Controller"],
-    };
-    const WARNING_MARKS: &'static [&'static str] = &[
-        "poll_overdue",
-        "offset_reset_to_latest",
-        "offset_missing",
-        "unclean_election",
-        "truncated",
-    ];
-    const GAUGES: &'static [Metric] = &[
-        PartitionedLogSettings::GAUGES[0],
-        PartitionedLogSettings::GAUGES[1],
-        Metric::gauge("in_sync", "number of in-sync replicas of a partition"),
-    ];
-    const TEMPLATE: Template = Template {
-        parameters: "commit: WithResult, in_flight: 1, session: \"3s\"",
-        ..Template::LONG_DEADLINE
+        fault_model: FaultModel::CrashRecovery,
+        warning_marks: &[
+            "poll_overdue",
+            "offset_reset_to_latest",
+            "offset_missing",
+            "unclean_election",
+            "truncated",
+        ],
+        gauges: &[
+            PartitionedLogSettings::INFO.gauges[0],
+            PartitionedLogSettings::INFO.gauges[1],
+            Metric::gauge("in_sync", "number of in-sync replicas of a partition"),
+        ],
+        template: Template {
+            parameters: "commit: WithResult, in_flight: 1, session: \"3s\"",
+            ..Template::LONG_DEADLINE
+        },
+        ..ProtocolInfo::DEFAULT
     };
     type Port = MessagingCluster<Messaging>;
     type Message = Partitioned<Either<Never, Message>>;
@@ -93,40 +94,36 @@ impl ProtocolSpec for InSyncSettings {
         self.log.check(operation, request);
     }
 
-    fn fault_tolerance(&self, _: u32) -> Option<FaultTolerance> {
+    fn fault_assumptions(&self, _: u32) -> FaultAssumptions {
         let (brokers, needed) = (self.brokers, self.min_insync_replicas);
-        if self.acks != Acks::All || needed < 2 {
-            return Some(FaultTolerance::ALL_RESTART);
-        }
-        Some(FaultTolerance {
-            max_faulty: (needed - 1).min(brokers.saturating_sub(needed)),
-            rule: "`min_in_sync` replicas remain, one of them with all records",
-            faultable_nodes: (1, brokers),
-        })
+        let tolerance = if self.acks != Acks::All || needed < 2 {
+            FaultTolerance::ALL_RESTART
+        } else {
+            FaultTolerance {
+                max_faulty: (needed - 1).min(brokers.saturating_sub(needed)),
+                rule: "`min_in_sync` replicas remain, one of them with all records",
+                faultable_nodes: (1, brokers),
+            }
+        };
+        FaultAssumptions::from(tolerance).exclude_if(
+            !self.unclean_leader_election,
+            FaultFamily::Crashes,
+            "no leader can be elected until the last in-sync replica restarts",
+        )
     }
 
     /// Returns whether `node` is a producer.
-    fn accepts_requests(&self, node: NodeId) -> bool {
-        node.0 > self.brokers + self.consumers
-    }
-
-    fn role(&self, node: NodeId) -> &'static str {
-        match node {
-            CONTROLLER => "controller",
-            NodeId(node) if node <= self.brokers => "broker",
-            node if self.accepts_requests(node) => "producer",
-            _ => "consumer",
-        }
-    }
-
-    fn exclusion_reason(&self, family: FaultFamily) -> Option<&'static str> {
-        (family == FaultFamily::Crashes && !self.unclean_leader_election)
-            .then_some("no leader can be elected until the last in-sync replica restarts")
+    fn roles(&self) -> Roles {
+        let first_consumer = self.brokers + 1;
+        Roles::new("producer")
+            .with_node("controller", CONTROLLER)
+            .with("broker", 1..first_consumer)
+            .with("consumer", first_consumer..first_consumer + self.consumers)
     }
 
     fn layers(self, node: NodeId) -> impl Layers<Self> {
         let first_consumer = NodeId(self.brokers + 1);
-        if self.accepts_requests(node) {
+        let layers = if self.roles().accepts_requests(node) {
             Either::Left(self.log.routed_producer(self.acks != Acks::None, 1))
         } else if node.0 <= self.brokers {
             let settings = |partition| ServerSettings {
@@ -144,7 +141,8 @@ impl ProtocolSpec for InSyncSettings {
             Either::Right(Either::Left(PerPartition::new(self.log.partitions, server)))
         } else {
             Either::Right(Either::Right(self.log.routed_consumer(first_consumer, 1)))
-        }
+        };
+        layers.offering()
     }
 }
 

@@ -1,0 +1,37 @@
+//! The register port in JSON, for external programs.
+
+use external::JsonPort;
+use serde_json::{Value, json};
+use sim_core::kernel::prelude::*;
+use sim_core::kernel::text::Text;
+use spec::register::{Atomic, Register, RegisterOperation, Reply};
+
+#[derive(Clone, Debug)]
+pub struct JsonRegister;
+
+impl JsonPort for JsonRegister {
+    type Port = Register<Text, Atomic>;
+
+    const INFO: ProtocolInfo = ProtocolInfo::new(
+        "ExternalRegister",
+        "an atomic register by an external program",
+    );
+    const INDICATIONS: &'static str =
+        r#"{"type": "write_ok", "value": STRING} or {"type": "read_ok", "value": STRING or null}"#;
+
+    fn encode(request: RegisterOperation<Text>) -> Value {
+        match request {
+            RegisterOperation::Write(value) => json!({"type": "write", "value": value.as_str()}),
+            RegisterOperation::Read => json!({"type": "read"}),
+        }
+    }
+
+    fn decode(body: &Value) -> Option<Reply<Text>> {
+        match (body["type"].as_str()?, body.get("value")?) {
+            ("write_ok", value) => value.as_str().map(Text::from).map(Reply::Wrote),
+            ("read_ok", Value::Null) => Some(Reply::Value(Vec::new())),
+            ("read_ok", value) => Some(Reply::Value(vec![value.as_str().map(Text::from)?])),
+            _ => None,
+        }
+    }
+}

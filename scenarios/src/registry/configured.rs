@@ -1,0 +1,103 @@
+//! A protocol with the settings and the operations of one scenario.
+
+use std::any::Any;
+use std::fmt;
+
+use sim_core::kernel::port::Req;
+use sim_core::kernel::port_spec::PortSpec;
+use sim_core::kernel::protocol_spec::{
+    FaultAssumptions, Hosting, Instrumentation, ProtocolSpec, Roles,
+};
+use sim_core::kernel::settings::metadata::{Kind, ParameterType, Value};
+use sim_core::kernel::settings::{Reader, Variation};
+use sim_core::sim::AnyEngine;
+
+use super::RegistryEntry;
+use crate::engine_builder::{Experiment, assemble_engine};
+use crate::protocol_spec::RunnableSpec;
+use crate::syntax::fields::Fields;
+
+/// A protocol with parsed settings. It also stores the requests of the workload.
+pub struct ConfiguredProtocol {
+    /// The facts that do not depend on the settings.
+    pub entry: RegistryEntry,
+    /// The roles of the nodes.
+    pub roles: Roles,
+    /// The third-party code that the nodes run.
+    pub hosting: Hosting,
+    /// The facts that the metrics depend on.
+    pub instrumentation: Instrumentation,
+    pub(crate) spec: Box<dyn AnySpec>,
+}
+
+impl ConfiguredProtocol {
+    pub(super) fn new<R: RunnableSpec>(entry: RegistryEntry, reader: &mut dyn Reader) -> Self {
+        let spec = R::read(reader);
+        ConfiguredProtocol {
+            entry,
+            roles: spec.roles(),
+            hosting: spec.hosting(),
+            instrumentation: spec.instrumentation(),
+            spec: Box::new(TypedSpec {
+                spec,
+                requests: Vec::new(),
+            }),
+        }
+    }
+
+    /// Returns the settings if the protocol is `R`.
+    #[must_use]
+    pub fn settings<R: ProtocolSpec>(&self) -> Option<&R> {
+        let spec: &dyn Any = &*self.spec;
+        spec.downcast_ref::<TypedSpec<R>>().map(|it| &it.spec)
+    }
+}
+
+impl fmt::Debug for ConfiguredProtocol {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.spec.fmt(f)
+    }
+}
+
+/// The operations that need the types of a protocol.
+pub(crate) trait AnySpec: Any + fmt::Debug + Send + Sync {
+    /// Parses a workload operation and appends its request. `index` is its position in `RegistryEntry::operations`.
+    fn read_operation(&mut self, index: usize, operation: &mut Fields<'_>);
+    /// Returns the operations that a search may add to the workload.
+    fn sample_operations(&self) -> &'static [Variation];
+    fn fault_assumptions(&self, nodes: u32) -> FaultAssumptions;
+    fn build_engine<'s>(&self, experiment: Experiment) -> Box<AnyEngine<'s>>;
+}
+
+#[derive(Debug)]
+struct TypedSpec<R: ProtocolSpec> {
+    spec: R,
+    requests: Vec<Req<R::Port>>,
+}
+
+impl<R: RunnableSpec> AnySpec for TypedSpec<R> {
+    fn read_operation(&mut self, index: usize, operation: &mut Fields<'_>) {
+        let value = match <R::Port as PortSpec>::Operation::KIND {
+            Kind::Variants(_, read) => read(operation),
+            _ => Value::new(index),
+        };
+        let request = R::Port::request(ParameterType::from_value(value));
+        if !operation.is_describing() {
+            self.spec.check(operation, &request);
+        }
+        self.requests.push(request);
+    }
+
+    fn sample_operations(&self) -> &'static [Variation] {
+        let operations = self.spec.sample_operations(&self.requests);
+        operations.unwrap_or(R::Port::SAMPLE_OPERATIONS)
+    }
+
+    fn fault_assumptions(&self, nodes: u32) -> FaultAssumptions {
+        self.spec.fault_assumptions(nodes)
+    }
+
+    fn build_engine<'s>(&self, experiment: Experiment) -> Box<AnyEngine<'s>> {
+        assemble_engine(&self.spec, &self.requests, experiment)
+    }
+}

@@ -1,0 +1,219 @@
+//! The description of a protocol, before a scenario configures it.
+
+use serde::Deserialize;
+use sim_core::kernel::id::NodeId;
+use sim_core::kernel::invariant::Invariant;
+use sim_core::kernel::message_kinds::message_kinds;
+use sim_core::kernel::port_spec::{PortSpec, ViolatedBound};
+use sim_core::kernel::property::{Metric, PropertyInfo, RunEnd};
+use sim_core::kernel::protocol::Protocol;
+use sim_core::kernel::protocol_spec::ProtocolInfo;
+use sim_core::kernel::settings::metadata::{Choices, Kind, ParameterType};
+use sim_core::kernel::settings::{MarkInfo, Reader};
+use sim_core::kernel::wire;
+use sim_core::sim::PropertyVerdict;
+use spec::link::{AnyFrame, Hop};
+
+use super::ConfiguredProtocol;
+use crate::engine_builder::{AnyExplainer, MonitorConfig, RecordedObservation, property_specs};
+use crate::format::LinkGuarantee;
+use crate::protocol_spec::{LinkRequirement, RunnableSpec};
+use crate::{marks, metrics};
+
+/// A protocol in the registry: everything that its types declare.
+#[derive(Clone, Debug)]
+pub struct RegistryEntry {
+    /// The name, documentation and guarantees.
+    pub info: &'static ProtocolInfo,
+    /// The guarantee that the protocol requires of its links.
+    pub required_links: LinkGuarantee,
+    /// The properties of the port, followed by the invariants of the layers.
+    pub properties: Vec<PropertyInfo>,
+    /// The names of the properties that are invariants over process states.
+    pub invariants: Vec<&'static str>,
+    /// The metrics of the port, followed by the gauges of the protocol.
+    pub metrics: Vec<Metric>,
+    /// The marks that the protocol declares.
+    pub marks: &'static [MarkInfo],
+    /// Whether the state of a node is opaque, so that it cannot be measured or compared.
+    pub is_opaque: bool,
+    /// Returns the text of an encoded indication, or `None` if it cannot be decoded.
+    pub describe_indication: fn(&[u8]) -> Option<String>,
+    /// Checks a recorded history. Returns a verdict for each property, followed by one for each metric.
+    pub check_history: fn(&MonitorConfig, &[RecordedObservation], &RunEnd) -> Vec<PropertyVerdict>,
+    pub(crate) explainer: fn(&ViolatedBound<'_>) -> Option<Box<dyn AnyExplainer>>,
+    pub(crate) operations: &'static Choices,
+    pub(crate) displays_operations: bool,
+    port_guarantees: fn(&str) -> bool,
+    own_message_kinds: fn() -> Option<Vec<&'static str>>,
+    configure: fn(RegistryEntry, &mut dyn Reader) -> ConfiguredProtocol,
+}
+
+impl RegistryEntry {
+    pub(super) fn new<R: RunnableSpec>() -> RegistryEntry {
+        fn inspect<R, P: Protocol>(_: fn(R, NodeId) -> P) -> (bool, Vec<Invariant>) {
+            (P::IS_OPAQUE, P::invariants())
+        }
+        let (is_opaque, invariants) = inspect(R::layers);
+        let mut entry = RegistryEntry {
+            info: &R::INFO,
+            required_links: R::Links::GUARANTEE,
+            properties: port_properties::<R::Port>(),
+            invariants: Vec::new(),
+            metrics: port_metrics::<R::Port>(),
+            marks: R::MARKS,
+            is_opaque,
+            describe_indication: describe_indication::<R::Port>,
+            check_history: MonitorConfig::check_history::<R::Port>,
+            explainer: explainer::<R::Port>,
+            operations: const {
+                match <R::Port as PortSpec>::Operation::KIND {
+                    Kind::Choice(choices) | Kind::Variants(choices, _) => choices,
+                    _ => panic!("`PortSpec::Operation` must be an enum"),
+                }
+            },
+            displays_operations: R::Port::DISPLAYS_OPERATIONS,
+            port_guarantees: R::Port::guarantees,
+            own_message_kinds: message_kinds::<R::Message>,
+            configure: ConfiguredProtocol::new::<R>,
+        };
+        entry.add_layers(&invariants);
+        entry.validate();
+        entry
+    }
+
+    /// Adds the gauges and the invariants. A layer that appears twice contributes its invariants once.
+    fn add_layers(&mut self, invariants: &[Invariant]) {
+        self.metrics.extend(self.info.gauges);
+        let first = self.properties.len();
+        for Invariant { info, .. } in invariants {
+            if !self.properties[first..].contains(info) {
+                self.properties.push(*info);
+                self.invariants.push(info.name);
+            }
+        }
+    }
+
+    /// Panics if a name is ambiguous or unknown.
+    fn validate(&self) {
+        let (info, protocol) = (self.info, self.info.name);
+        assert!(!protocol.is_empty(), "`ProtocolInfo::name` must be set");
+        for Metric { name, .. } in &self.metrics {
+            assert!(
+                !metrics::is_builtin(name),
+                "{protocol}: `{name}` is a built-in metric; rename the port's metric"
+            );
+        }
+        for (index, PropertyInfo { name, .. }) in self.properties.iter().enumerate() {
+            assert!(
+                self.properties[..index].iter().all(|it| it.name != *name),
+                "{protocol}: two properties are named `{name}`; rename one of them"
+            );
+        }
+        for name in info.fault_free_only.iter().chain(info.not_guaranteed) {
+            assert!(
+                self.property(name).is_some(),
+                "{protocol}: `INFO` names the unknown property `{name}`"
+            );
+        }
+        for name in info.warning_marks {
+            assert!(
+                self.warning_mark(name).is_some(),
+                "{protocol}: `INFO` names the unknown mark `{name}`"
+            );
+        }
+    }
+
+    /// Parses the protocol's parameters, such as the arguments of `EagerMulticast(relay: true)`.
+    pub(crate) fn read(&self, arguments: &mut dyn Reader) -> ConfiguredProtocol {
+        (self.configure)(self.clone(), arguments)
+    }
+
+    /// Returns the property with this name.
+    #[must_use]
+    pub fn property(&self, name: &str) -> Option<&PropertyInfo> {
+        self.properties.iter().find(|it| it.name == name)
+    }
+
+    /// Returns whether the protocol guarantees a property within its fault model.
+    #[must_use]
+    pub fn guarantees(&self, property: &str) -> bool {
+        (self.port_guarantees)(property) && !self.info.not_guaranteed.contains(&property)
+    }
+
+    /// Returns the named mark if its occurrence in a run can explain a violation.
+    pub(crate) fn warning_mark(&self, name: &str) -> Option<&'static MarkInfo> {
+        let mark = self.marks.iter().find(|mark| mark.name == name)?;
+        self.info.warning_marks.contains(&name).then_some(mark)
+    }
+
+    /// Returns the names of the marks of the protocol and of its links.
+    #[must_use]
+    pub fn mark_names(&self) -> Vec<&'static str> {
+        self.marks
+            .iter()
+            .chain(marks::COMMON)
+            .map(|mark| mark.name)
+            .collect()
+    }
+
+    /// Returns the message kinds of the protocol followed by those of its links, or `None` if they are unknown.
+    #[must_use]
+    pub fn message_kinds(&self) -> Option<Vec<&'static str>> {
+        let own = (self.own_message_kinds)()?;
+        let links = link_message_kinds(own.is_empty())?;
+        Some(append_missing(own, links))
+    }
+}
+
+// These functions are compiled once per port instead of once per protocol.
+
+fn port_properties<P: PortSpec>() -> Vec<PropertyInfo> {
+    property_specs::<P>().iter().map(|it| it.info).collect()
+}
+
+fn describe_indication<P: PortSpec>(bytes: &[u8]) -> Option<String> {
+    wire::decode::<P::Indication>(bytes).map(|it| it.to_string())
+}
+
+fn explainer<P: PortSpec>(bound: &ViolatedBound<'_>) -> Option<Box<dyn AnyExplainer>> {
+    Some(Box::new(P::explainer(bound)?))
+}
+
+fn port_metrics<P: PortSpec>() -> Vec<Metric> {
+    let observers = P::observers().into_iter();
+    let metrics = observers.flat_map(|observer| observer.metrics).copied();
+    let deliveries = P::HAS_DELIVERY_METRIC.then_some(metrics::DELIVERIES);
+    let mut all: Vec<Metric> = deliveries.into_iter().chain(metrics).collect();
+    for metric in P::LABELED_METRICS {
+        if all.iter().all(|other| other.name != metric.name) {
+            all.push(*metric);
+        }
+    }
+    all
+}
+
+/// Returns the message kinds of the link layers. The kind of the frame that carries the protocol's payload is included
+/// only if `payload_has_no_kind` is set.
+fn link_message_kinds(payload_has_no_kind: bool) -> Option<Vec<&'static str>> {
+    #[derive(Deserialize)]
+    struct Named;
+
+    if payload_has_no_kind {
+        return message_kinds::<Hop<AnyFrame<()>>>();
+    }
+    let mut all = message_kinds::<Hop<AnyFrame<Named>>>()?;
+    all.retain(|kind| *kind != "Named");
+    // A TCP segment with a TLS handshake or only a part of a message has no payload.
+    Some(append_missing(all, vec!["Segment"]))
+}
+
+/// Appends the items of `others` that are not already in `all`.
+fn append_missing(mut all: Vec<&'static str>, others: Vec<&'static str>) -> Vec<&'static str> {
+    for item in others {
+        if !all.contains(&item) {
+            all.push(item);
+        }
+    }
+    all
+}

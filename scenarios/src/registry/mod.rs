@@ -1,0 +1,90 @@
+//! The registry of protocols and built-in scenarios.
+
+mod configured;
+mod entry;
+
+use sim_core::kernel::port_spec::PortSpec;
+use sim_core::kernel::property::Metric;
+
+use crate::format::MetricInfo;
+use crate::library::LibraryFile;
+use crate::metrics;
+use crate::protocol_spec::{LinkRequirement, ProtocolSpec};
+
+pub use configured::ConfiguredProtocol;
+pub use entry::RegistryEntry;
+
+/// The protocols that scenarios can use.
+///
+/// ```ignore
+/// Registry::new().with::<Flood>().with::<Echo>().and(builtin_registry())
+/// ```
+#[derive(Clone, Default)]
+pub struct Registry {
+    entries: Vec<RegistryEntry>,
+    library: Vec<LibraryFile>,
+    /// Whether a scenario from a bundle may start an external program. False by default.
+    pub allows_bundled_programs: bool,
+}
+
+impl Registry {
+    /// Creates an empty registry.
+    #[must_use]
+    pub const fn new() -> Registry {
+        Registry {
+            entries: Vec::new(),
+            library: Vec::new(),
+            allows_bundled_programs: false,
+        }
+    }
+
+    /// Adds the protocol `R`.
+    ///
+    /// # Panics
+    /// Panics if a port metric has the same name as a common metric, if two properties have the same name, or if
+    /// `R::INFO` names a property or a mark that does not exist.
+    #[must_use]
+    pub fn with<R: ProtocolSpec<Port: PortSpec, Links: LinkRequirement>>(mut self) -> Registry {
+        self.entries.push(RegistryEntry::new::<R>());
+        self
+    }
+
+    /// Adds the protocols and scenarios of `others`. If names conflict, the existing entry takes precedence.
+    #[must_use]
+    pub fn and(mut self, others: &Registry) -> Registry {
+        self.entries.extend_from_slice(&others.entries);
+        self.library.extend(&others.library);
+        self
+    }
+
+    /// Adds built-in scenarios, which can be run by name.
+    #[must_use]
+    pub fn with_library(mut self, files: &[LibraryFile]) -> Registry {
+        self.library.extend(files);
+        self
+    }
+
+    /// Returns the built-in scenarios and the graphs that they reference.
+    #[must_use]
+    pub fn library(&self) -> &[LibraryFile] {
+        &self.library
+    }
+
+    /// Returns the protocols, for the scenario parser.
+    #[must_use]
+    pub fn entries(&self) -> &[RegistryEntry] {
+        &self.entries
+    }
+
+    /// Returns the metrics of all registered protocols. A name that two ports define differently appears twice.
+    #[must_use]
+    pub fn metrics(&self) -> Vec<MetricInfo> {
+        let mut all_port_metrics: Vec<Metric> = Vec::new();
+        for metric in self.entries.iter().flat_map(|entry| entry.metrics.clone()) {
+            if !all_port_metrics.contains(&metric) {
+                all_port_metrics.push(metric);
+            }
+        }
+        metrics::available_metrics(all_port_metrics).collect()
+    }
+}

@@ -1,0 +1,84 @@
+//! The description that makes a protocol available to scenarios: its layer stack, fault model and documentation.
+
+mod faults;
+mod hosting;
+mod info;
+mod instrumentation;
+mod roles;
+
+use core::fmt::Debug;
+
+use super::id::NodeId;
+use super::port::{Guarantee, Link, Payload, Port, Req};
+use super::protocol::Protocol;
+use super::settings::{Reader, Settings, Variation};
+
+pub use faults::{FaultAssumptions, FaultFamily, FaultModel, FaultTolerance};
+pub use hosting::{ExternalProgram, Hosting, RealTimeExceeded};
+pub use info::{MessageComplexity, MessageCost, ProtocolInfo, Shorthand, Template};
+pub use instrumentation::{Instrumentation, Label, LabeledGraph, LabeledValues, MetricLabels};
+pub use roles::Roles;
+
+/// A protocol that scenarios can use. To add one, derive [`Settings`] and implement this trait for its
+/// settings struct, then add the type to a registry.
+#[diagnostic::on_unimplemented(
+    message = "`{Self}` cannot be used as a protocol in scenarios",
+    label = "this type does not implement `ProtocolSpec`",
+    note = "register the protocol's settings type, which has `impl ProtocolSpec for ..`; `ProtocolSpec::layers` builds the process from it"
+)]
+pub trait ProtocolSpec: Settings + Clone + Debug + Send + Sync + 'static {
+    /// The name, documentation and guarantees.
+    const INFO: ProtocolInfo;
+    /// The top-level port. A registry accepts only ports that implement `PortSpec`.
+    type Port: Port;
+    /// The message type sent over the links.
+    type Message: Payload;
+    /// The minimum guarantee required of the links.
+    type Links: Guarantee;
+
+    /// Validates a parsed workload request against these settings and reports errors, such as an unknown name.
+    fn check(&self, _operation: &dyn Reader, _request: &Req<Self::Port>) {}
+
+    /// Returns the faults that these settings tolerate in a cluster of the given size. By default, any number of nodes
+    /// may fail in the ways that [`ProtocolInfo::fault_model`] allows.
+    fn fault_assumptions(&self, _nodes: u32) -> FaultAssumptions {
+        FaultAssumptions::default()
+    }
+
+    /// Returns the roles of the nodes. By default, all nodes accept requests.
+    fn roles(&self) -> Roles {
+        Roles::default()
+    }
+
+    /// Returns the way in which the nodes run third-party code, if they do.
+    fn hosting(&self) -> Hosting {
+        Hosting::default()
+    }
+
+    /// Returns the facts about these settings that the port's metrics depend on.
+    fn instrumentation(&self) -> Instrumentation {
+        Instrumentation::default()
+    }
+
+    /// Returns the operations that `check --vary-settings` adds to this workload. `None` selects those of the port.
+    fn sample_operations(&self, _workload: &[Req<Self::Port>]) -> Option<&'static [Variation]> {
+        None
+    }
+
+    /// Adapts the settings to links that can deliver a message more than once.
+    fn expect_duplicates(&mut self) {}
+
+    /// Builds the layers of `node` above the links. The scenario selects the links.
+    fn layers(self, node: NodeId) -> impl Layers<Self>;
+}
+
+/// A protocol stack that offers the port of `S` and runs on its links. Every such [`Protocol`] implements this trait.
+pub trait Layers<S: ProtocolSpec>:
+    Protocol<Offers = S::Port, Needs = Link<S::Message, S::Links>>
+{
+}
+
+impl<S: ProtocolSpec, P> Layers<S> for P where
+    P: Protocol<Offers = S::Port, Needs = Link<S::Message, S::Links>>
+{
+}
