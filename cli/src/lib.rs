@@ -16,32 +16,17 @@
 
 #![forbid(unsafe_code)]
 
-mod args;
-mod build_id;
-mod command_line;
-mod commands;
-mod error;
-mod exit;
-mod files;
-mod interrupt;
-mod output;
-mod panics;
-mod plan;
-mod runner;
-mod saved;
-mod shell;
-pub mod testing;
-
 use std::fmt;
-use std::thread;
 
-use command_line::parse_and_run;
 use ron::Options;
 use ron::extensions::Extensions;
 use ron::ser::PrettyConfig;
 
-pub use viz::export;
-pub use {adapter, external, scenarios, serde, sim_core, spec};
+pub use commands::{main, testing};
+pub use {
+    adapter, base, consensus, coordination, detectors, engine, external, gossip, kernel, messaging,
+    multicast, replication, rpc, scenarios, serde,
+};
 
 #[doc(hidden)]
 pub use derive_more;
@@ -49,36 +34,35 @@ pub use derive_more;
 pub use determinism;
 pub use macros::stormglass_payload as payload;
 pub use scenarios::registry::Registry;
-#[cfg(feature = "builtin")]
-pub use {builtin::builtin_registry, builtin::external_registry, protocols};
+pub use {builtin::builtin_registry, builtin::external_registry};
 
 /// Imports for a module that implements a protocol and its specification.
 pub mod prelude {
     pub use crate::payload;
+    pub use kernel::port_spec::{MetricSpec, PortSpec, PropertySpec};
+    pub use kernel::prelude::*;
+    pub use kernel::settings::{Settings, Variation};
+    pub use kernel::text::Text;
     pub use macros::Settings;
     pub use scenarios::registry::Registry;
     pub use serde::{Deserialize, Serialize};
-    pub use sim_core::kernel::port_spec::{MetricSpec, PortSpec, PropertySpec};
-    pub use sim_core::kernel::prelude::*;
-    pub use sim_core::kernel::settings::{Settings, Variation};
-    pub use sim_core::kernel::text::Text;
     #[doc(hidden)]
     // The code that `#[display(..)]` and `#[derive(Settings)]` generate needs these names in scope.
-    pub use {derive_more, sim_core};
+    pub use {derive_more, kernel};
 }
 
 /// Additional imports for a module that implements properties, metrics or invariants.
 pub mod property {
-    pub use sim_core::kernel::histogram::Histogram;
-    pub use sim_core::kernel::invariant::{Invariant, NodeView};
-    pub use sim_core::kernel::overlay::Overlay;
-    pub use sim_core::kernel::property::{
+    pub use kernel::histogram::Histogram;
+    pub use kernel::invariant::{Invariant, NodeView};
+    pub use kernel::overlay::Overlay;
+    pub use kernel::property::{
         Adapted, CheckResult, Checker, Context, Disruptions, Exempt, FailurePattern, Ignored,
         MeasuredValue, Measurement, Metric, MetricUnit, Moment, Obligation, ObligationStatus,
         ObligationSummary, Obligations, Observation, Property, PropertyInfo, PropertyKind, RunEnd,
         Stopwatch, Violation, always, leads_to,
     };
-    pub use sim_core::kernel::time::SimTime;
+    pub use kernel::time::SimTime;
 }
 
 /// Formats a value as one line of RON, such as `Give(3)`. This is the default `Display` of a [`payload`].
@@ -93,17 +77,4 @@ pub fn in_ron(value: &impl serde::Serialize, f: &mut fmt::Formatter<'_>) -> fmt:
         .to_string_pretty(value, line)
         .map_err(|_| fmt::Error)?;
     f.write_str(&text)
-}
-
-/// Runs the command-line interface with the protocols of `registry`, then exits the process.
-pub fn main(registry: &Registry) -> ! {
-    if cfg!(windows) {
-        // The main thread has 1 MiB of stack on Windows, and 8 MiB on Linux and macOS.
-        thread::scope(|scope| {
-            let builder = thread::Builder::new().stack_size(8 << 20);
-            // If no thread can be started, the main thread runs the command.
-            let _ = builder.spawn_scoped(scope, || parse_and_run(registry));
-        });
-    }
-    parse_and_run(registry)
 }

@@ -4,10 +4,10 @@
 //! encrypted message, and everything from any other message. An `Eavesdrop` fault has no keys, and fires once for each
 //! message that it captures. The verdict therefore follows from the links and the fault counts, and needs no checker.
 
-use sim_core::kernel::property::{CheckResult, Moment, PropertyInfo, PropertyKind, Violation};
-use sim_core::kernel::summary::pluralize;
-use sim_core::sim::{FaultCount, PropertyVerdict};
-use spec::link::tcp::Tls;
+use base::link::tcp::Tls;
+use engine::sim::{FaultCount, PropertyVerdict};
+use kernel::property::{CheckResult, Moment, PropertyInfo, PropertyKind, Violation};
+use kernel::summary::pluralize;
 
 use crate::format::{FaultKind, LinkLayerSpec, Scenario};
 

@@ -6,23 +6,23 @@ use std::fmt;
 use std::hash::{Hash, Hasher};
 use std::rc::Rc;
 
-use sim_core::kernel::id::NodeId;
-use sim_core::kernel::overlay::Overlay;
-use sim_core::kernel::port::{Port, Req};
-use sim_core::kernel::property::{
+use base::byzantine::{Byzantine, ByzantineBehavior};
+use base::link::{AnyLink, Keyring, LinkConfig, Ttl};
+use engine::sim::{AnyEngine, InstanceConfig, Job, PropertyVerdict, Setup, Sim};
+use kernel::id::NodeId;
+use kernel::overlay::Overlay;
+use kernel::port::{Port, Req};
+use kernel::port_spec::{Explainer, PortSpec, PropertySpec};
+use kernel::property::{
     CheckResult, ExcludeNodes, Metric, Moment, MostNodes, Observation, Property, Quiescence,
     ReportExemptions, RunEnd, Violation,
 };
-use sim_core::kernel::protocol::{Node, Protocol};
-use sim_core::kernel::time::{SimDuration, SimTime};
-use sim_core::kernel::wire;
-use sim_core::sim::{AnyEngine, InstanceConfig, Job, PropertyVerdict, Setup, Sim};
-use spec::byzantine::{Byzantine, ByzantineBehavior};
-use spec::link::{AnyLink, Keyring, LinkConfig, Ttl};
+use kernel::protocol::{Node, Protocol};
+use kernel::time::{SimDuration, SimTime};
+use kernel::wire;
 
 use crate::metrics::split_label;
 use crate::protocol_spec::RunnableSpec;
-use sim_core::kernel::port_spec::{Explainer, PortSpec, PropertySpec};
 
 /// A function that returns the keyring of each node.
 pub type Keys = Rc<dyn Fn(NodeId) -> Keyring>;

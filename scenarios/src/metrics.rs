@@ -6,13 +6,11 @@ mod value;
 
 use std::collections::BTreeMap;
 
-use sim_core::kernel::histogram::Histogram;
-use sim_core::kernel::id::NodeId;
-use sim_core::kernel::property::{
-    self, CheckResult, MeasuredValue, Measurement, Metric, Moment, Windowing,
-};
-use sim_core::kernel::time::{SimDuration, SimTime};
-use sim_core::sim::{Counters, GaugeStats, MarkCount, MetricsSnapshot, SimOutcome};
+use engine::sim::{Counters, GaugeStats, MarkCount, MetricsSnapshot, SimOutcome};
+use kernel::histogram::Histogram;
+use kernel::id::NodeId;
+use kernel::property::{self, CheckResult, MeasuredValue, Measurement, Metric, Moment, Windowing};
+use kernel::time::{SimDuration, SimTime};
 
 use crate::format::{MetricExpr, MetricInfo, MetricKind, MetricUnit, Statistic};
 use builtin::BUILTIN_METRICS;

@@ -4,13 +4,12 @@
 //! the operations and properties of a port, and is shared by all protocols that offer that port. A
 //! [`Registry`](crate::registry::Registry) holds the available protocols.
 
-use sim_core::kernel::port::{
-    Authenticated, FairLoss, Fifo, Guarantee, Logged, Reliable, Stubborn,
-};
-pub use sim_core::kernel::protocol_spec::ProtocolSpec;
+use kernel::port::{Authenticated, FairLoss, Fifo, Guarantee, Logged, Reliable, Stubborn};
+pub use kernel::protocol_spec::ProtocolSpec;
+
+use kernel::port_spec::PortSpec;
 
 use crate::format::LinkGuarantee;
-use sim_core::kernel::port_spec::PortSpec;
 
 /// A [`ProtocolSpec`] whose port and links scenarios support.
 pub(crate) trait RunnableSpec: ProtocolSpec<Port: PortSpec, Links: LinkRequirement> {}

@@ -8,9 +8,9 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::ops::{ControlFlow, Range};
 
-use sim_core::kernel::id::NodeId;
-use sim_core::kernel::time::SimTime;
-use sim_core::trace::{Trace, TraceEvent, TraceEventKind, TraceSink, format_fingerprint, text};
+use engine::trace::{Trace, TraceEvent, TraceEventKind, TraceSink, format_fingerprint, text};
+use kernel::id::NodeId;
+use kernel::time::SimTime;
 
 use crate::format::Scenario;
 use crate::run::{Run, RunOptions, run_into, stable_fault_names};

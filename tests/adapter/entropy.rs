@@ -8,12 +8,12 @@
 use std::collections::HashSet;
 use std::time::Instant;
 
+use engine::sim::{BootState, InstanceConfig};
+use kernel::time::SimTime;
 use scenarios::run::{RunOptions, Verdict, playback, real_time_engine, run};
-use sim_core::kernel::time::SimTime;
-use sim_core::sim::{BootState, InstanceConfig};
 use stormglass::adapter::{Context, Packet, StateMachine, host};
+use stormglass::consensus::{Consensus, Decide, Uniform};
 use stormglass::prelude::*;
-use stormglass::spec::consensus::{Consensus, Decide, Uniform};
 
 use crate::{lines, parse, simulate};
 

@@ -6,8 +6,8 @@ use std::task::Poll;
 
 use scenarios::run::{Run, Verdict};
 use stormglass::adapter::{Async, AsyncContext, AsyncProtocol, Elapsed, Packet, host, select};
+use stormglass::consensus::{Consensus, Decide, Uniform};
 use stormglass::prelude::*;
-use stormglass::spec::consensus::{Consensus, Decide, Uniform};
 
 use crate::{lines, parse, simulate};
 

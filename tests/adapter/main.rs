@@ -9,10 +9,10 @@ mod paxos;
 
 use std::path::Path;
 
+use engine::trace::text;
 use scenarios::format::{DiagnosticStyle, Overrides, Scenario, Sources, read, render_diagnostic};
 use scenarios::protocol_spec::LinkRequirement;
 use scenarios::run::{Run, RunOptions, run};
-use sim_core::trace::text;
 use stormglass::prelude::*;
 
 /// A protocol that a registry accepts.
@@ -54,7 +54,7 @@ fn lines(run: &Run, pattern: &str) -> Vec<String> {
 /// Every `rust` block in these guide pages is an excerpt of code that is compiled.
 #[test]
 fn guide_matches_the_source() {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
     let read = |file: &str| {
         std::fs::read_to_string(root.join(file))
             .unwrap()

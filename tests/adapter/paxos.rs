@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use stormglass::adapter::{Async, AsyncContext, AsyncProtocol, Log, Packet, host, select};
+use stormglass::consensus::{Consensus, Decide, Propose, Uniform};
 use stormglass::prelude::*;
-use stormglass::spec::consensus::{Consensus, Decide, Propose, Uniform};
 
 #[derive(Clone, Debug, Settings)]
 pub struct AsyncPaxos {

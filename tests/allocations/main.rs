@@ -5,13 +5,13 @@ use std::alloc::System;
 use std::io::{self, Read, Seek, Write};
 use std::sync::Mutex;
 
+use engine::sim::{Setup, Sim};
+use engine::trace::{Recorder, TraceEvent, TraceEventKind};
+use kernel::prelude::*;
+use kernel::random::Delay;
+use kernel::time::SimTime;
 use macros::payload;
 use scenarios::storage::trace::{TraceHeader, TraceReader, TraceWriter};
-use sim_core::kernel::prelude::*;
-use sim_core::kernel::random::Delay;
-use sim_core::kernel::time::SimTime;
-use sim_core::sim::{Setup, Sim};
-use sim_core::trace::{Recorder, TraceEvent, TraceEventKind};
 use stats_alloc::{INSTRUMENTED_SYSTEM, Region, StatsAlloc};
 
 #[global_allocator]

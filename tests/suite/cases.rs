@@ -8,7 +8,7 @@ use scenarios::testing::runs;
 
 #[test]
 fn small_cases_have_expected_verdicts() {
-    let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("cases");
+    let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("../cases");
     let results = runs(builtin_registry(), directory);
     assert!(
         results.len() >= 12,
@@ -29,7 +29,7 @@ fn an_exemption_is_reported_only_if_the_verdict_depends_on_it() {
     let summaries = |path: &str| -> Vec<String> {
         let results = runs(
             builtin_registry(),
-            Path::new(env!("CARGO_MANIFEST_DIR")).join(path),
+            Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(path),
         );
         results[0]
             .run()

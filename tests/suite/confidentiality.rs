@@ -1,9 +1,9 @@
 //! The `Eavesdrop` fault and the `confidentiality` property.
 
 use builtin::builtin_registry;
+use engine::trace::TraceEventKind;
 use scenarios::format::{Overrides, Sources, read};
 use scenarios::run::{AssertionStatus, Run, RunOptions, run};
-use sim_core::trace::TraceEventKind;
 
 /// Runs three nodes that each multicast every 10 ms, and checks `confidentiality` and then `agreement`.
 fn multicast(fields: &str, record: bool) -> Run {

@@ -2,14 +2,14 @@
 
 use std::fmt;
 
-use macros::payload;
-use serde::{Deserialize, Serialize};
-use sim_core::kernel::prelude::*;
-use sim_core::kernel::random::{Delay, Sampler};
-use sim_core::sim::{
+use engine::sim::{
     Fault, FaultDuration, Interarrival, Job, Limits, Repeat, Setup, Sim, StopReason, Trigger,
 };
-use sim_core::trace::{Recorder, TraceEventKind, text};
+use engine::trace::{Recorder, TraceEventKind, text};
+use kernel::prelude::*;
+use kernel::random::{Delay, Sampler};
+use macros::payload;
+use serde::{Deserialize, Serialize};
 
 /// A scripted process that performs the requested actions and reports its events.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]

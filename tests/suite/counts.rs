@@ -1,12 +1,12 @@
 //! Checks exact message counts against the published formulas, for every registered protocol that states its cost.
 
 use builtin::builtin_registry;
+use engine::sim::Counters;
 use scenarios::format::{
     LinkGuarantee, MessageComplexity, MessageCost, Overrides, RegistryEntry, Scenario, Sources,
     evaluate_formula, read,
 };
 use scenarios::run::{AssertionStatus, Run, RunOptions};
-use sim_core::sim::Counters;
 
 /// Delay distributions of every kind, used in turn. All delays are below 200 ms, so no failure detector suspects a
 /// node.

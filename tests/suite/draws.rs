@@ -3,12 +3,12 @@
 
 use std::collections::BTreeMap;
 
-use protocols::link::AssumedLink;
-use protocols::multicast::{Basic, Eager, Multicast, Originator};
-use sim_core::kernel::prelude::*;
-use sim_core::kernel::random::Delay;
-use sim_core::sim::{Fault, Setup, Sim, Trigger};
-use sim_core::trace::{DropReason, Recorder, TraceEventKind};
+use base::link::AssumedLink;
+use engine::sim::{Fault, Setup, Sim, Trigger};
+use engine::trace::{DropReason, Recorder, TraceEventKind};
+use kernel::prelude::*;
+use kernel::random::Delay;
+use multicast::{Basic, Eager, Multicast, Originator};
 
 /// The outcome of sending a message: the delay of each copy, and whether the message was lost.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

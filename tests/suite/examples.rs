@@ -75,7 +75,7 @@ in_both_tiers!(every_example_runs, 2_000, u64::MAX);
 /// Every scenario in the guide is a valid file and has assertions.
 #[test]
 fn guide_scenarios_parse() {
-    let docs = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../docs");
+    let docs = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../../docs");
     let mut count = 0;
     for page in fs::read_dir(docs).expect("the docs directory should be readable") {
         let page = page.expect("the directory entry should be readable").path();

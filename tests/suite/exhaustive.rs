@@ -5,17 +5,17 @@ use std::collections::BTreeSet;
 use std::hash::{Hash, Hasher};
 use std::ops::ControlFlow;
 
-use serde::{Deserialize, Serialize};
-use sim_core::kernel::canonical::digest;
-use sim_core::kernel::invariant::{Invariant, NodeView};
-use sim_core::kernel::prelude::*;
-use sim_core::kernel::property::CheckResult;
-use sim_core::kernel::random::{Delay, DrawKey, Probability, Purpose};
-use sim_core::sim::{
+use engine::sim::{
     Bounds, Exploration, ExplorationEnd, Fault, FaultDuration, Interleaving, Loss, Setup, Sim,
     Trigger,
 };
-use sim_core::trace::Recorder;
+use engine::trace::Recorder;
+use kernel::canonical::digest;
+use kernel::invariant::{Invariant, NodeView};
+use kernel::prelude::*;
+use kernel::property::CheckResult;
+use kernel::random::{Delay, DrawKey, Probability, Purpose};
+use serde::{Deserialize, Serialize};
 
 const NODES: u32 = 3;
 const PROTOCOLS: u64 = 18;

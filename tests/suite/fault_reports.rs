@@ -2,9 +2,9 @@
 //! protocol's fault model.
 
 use builtin::builtin_registry;
+use engine::trace::{TraceEventKind, text};
 use scenarios::format::{Overrides, Sources, read};
 use scenarios::run::{Run, RunOptions, run};
-use sim_core::trace::{TraceEventKind, text};
 
 const MULTICAST: &str =
     r#"protocol: EagerMulticast, workload: [(at: "1ms", node: 0, do: Multicast("m"))]"#;

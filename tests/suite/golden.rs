@@ -7,12 +7,12 @@ use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
 
 use builtin::builtin_registry;
+use engine::sim::StopReason;
+use engine::trace::format_fingerprint;
 use scenarios::format::{Overrides, Scenario, Sources, read};
 use scenarios::run::{Run, RunOptions, Verdict, run};
 use scenarios::snapshot::Snapshot;
 use scenarios::testing::is_large;
-use sim_core::sim::StopReason;
-use sim_core::trace::format_fingerprint;
 
 /// The number of events after which the regular tier cuts a run short.
 const REGULAR_EVENTS: u64 = 10_000;
@@ -27,7 +27,7 @@ pub struct LibraryRun {
 }
 
 pub fn library_dir() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios/library")
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../../scenarios/library")
 }
 
 /// Returns the library's scenario files, sorted by path. Large scenarios belong to the slow tier and are excluded.

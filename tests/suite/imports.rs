@@ -4,7 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 pub fn root() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("..")
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../..")
 }
 
 /// Returns all Rust files under a directory, with their contents.
@@ -48,103 +48,85 @@ fn assert_no_code_contains(directory: &str, patterns: &[&str], rule: &str) {
     }
 }
 
-/// Each crate depends only on the workspace crates in the layers below it.
+/// Returns the names of the protocol families, including `base`.
+fn families() -> Vec<String> {
+    let entries = fs::read_dir(root().join("protocols")).expect("the directory should exist");
+    let crates = entries.flatten().filter(|it| it.path().is_dir());
+    crates
+        .filter_map(|it| it.file_name().into_string().ok())
+        .filter(|it| it != "builtin")
+        .collect()
+}
+
+fn manifest(directory: &str) -> String {
+    fs::read_to_string(root().join(directory).join("Cargo.toml"))
+        .expect("the manifest should be readable")
+}
+
+/// Returns the names in the `[dependencies]` section of a crate.
+fn dependencies(directory: &str) -> Vec<String> {
+    let manifest = manifest(directory);
+    let section = manifest
+        .lines()
+        .skip_while(|it| *it != "[dependencies]")
+        .skip(1);
+    let lines = section
+        .take_while(|it| !it.starts_with('['))
+        .filter(|it| !it.starts_with('#'));
+    lines
+        .filter_map(|it| Some(it.split_once(['.', ' '])?.0.to_owned()))
+        .collect()
+}
+
+/// Each crate depends only on the workspace crates in the layers below it. Only the registry depends on a family.
 #[test]
 fn crates_depend_only_on_lower_layers() {
-    let workspace_crates = [
-        "stormglass",
-        "sim-core",
-        "spec",
-        "protocols",
-        "scenarios",
-        "builtin",
-        "stats",
-        "viz",
-        "udp",
-        "cluster",
-        "adapter",
-        "determinism",
-        "external",
-        "supervisor",
-    ];
-    let allowed: [(&str, &[&str]); 14] = [
-        ("adapter/supervisor", &[]),
-        (
-            "adapter/external",
-            &["sim-core", "spec", "scenarios", "adapter", "supervisor"],
-        ),
-        ("adapter", &["sim-core"]),
-        ("adapter/determinism", &["sim-core"]),
-        ("sim-core", &[]),
-        ("protocols/spec", &["sim-core"]),
-        ("protocols", &["sim-core", "spec"]),
-        ("sim-core/stats", &["sim-core"]),
-        ("scenarios", &["sim-core", "spec", "stats"]),
-        (
-            "protocols/builtin",
-            &["protocols", "scenarios", "external", "sim-core", "spec"],
-        ),
-        ("udp", &["sim-core", "spec"]),
-        ("udp/cluster", &["sim-core", "spec", "scenarios", "udp"]),
-        ("viz", &["sim-core", "stats"]),
-        (
-            "cli",
-            &[
-                "sim-core",
-                "spec",
-                "protocols",
-                "stats",
-                "scenarios",
-                "builtin",
-                "viz",
-                "udp",
-                "cluster",
-                "adapter",
-                "determinism",
-                "external",
-            ],
-        ),
-    ];
-    for (name, allowed) in allowed {
-        let manifest = fs::read_to_string(root().join(name).join("Cargo.toml"))
-            .expect("the manifest should be readable");
-        let dependencies = manifest
-            .split("[dependencies]")
-            .nth(1)
-            .expect("the manifest should have a dependencies section");
-        let dependencies = dependencies
-            .split("\n[")
-            .next()
-            .expect("the dependencies section should exist");
-        for line in dependencies.lines().filter(|line| !line.trim().is_empty()) {
-            let dependency = line
-                .split(['.', ' ', '='])
-                .next()
-                .expect("a dependency line should start with a name");
-            if workspace_crates.contains(&dependency) {
-                assert!(
-                    allowed.contains(&dependency),
-                    "{name} must not depend on {dependency}"
-                );
-            }
+    let workspace = manifest("");
+    let check = |directory: &str, allowed: &str| {
+        for name in dependencies(directory) {
+            let is_ours =
+                name == "stormglass" || workspace.contains(&format!("\"stormglass-{name}\""));
+            assert!(
+                !is_ours || name == "macros" || allowed.split(' ').any(|it| it == name),
+                "{directory} must not depend on {name}"
+            );
         }
+    };
+    check("sim-core/kernel", "");
+    check("sim-core/engine", "kernel");
+    check("sim-core/stats", "kernel");
+    check("protocols/base", "kernel");
+    check("scenarios", "kernel engine base stats");
+    check("adapter/supervisor", "");
+    check("adapter/determinism", "kernel");
+    check("adapter/rust", "kernel engine");
+    check("adapter/external", "kernel base adapter supervisor");
+    check("udp/runtime", "kernel engine base");
+    check("udp/cluster", "kernel engine base scenarios udp");
+    check("viz", "kernel engine stats");
+    check(
+        "commands",
+        "kernel engine stats scenarios viz udp cluster external",
+    );
+    for family in families() {
+        check(
+            &format!("protocols/{family}"),
+            &format!("kernel {}", families().join(" ")),
+        );
     }
 }
 
 /// Three of the dependencies are the hash tables of the explorer.
 #[test]
 fn core_has_at_most_six_dependencies() {
-    let manifest = fs::read_to_string(root().join("sim-core/Cargo.toml"))
-        .expect("the manifest should be readable");
-    let section = manifest
-        .split("[dependencies]")
-        .nth(1)
-        .and_then(|rest| rest.split("\n[").next())
-        .expect("the manifest should have a dependencies section");
-    let count = section
-        .lines()
-        .filter(|line| !line.trim().is_empty())
-        .count();
+    let mut names = [
+        dependencies("sim-core/kernel"),
+        dependencies("sim-core/engine"),
+    ]
+    .concat();
+    names.sort();
+    names.dedup();
+    let count = names.iter().filter(|it| *it != "kernel").count();
     assert!(
         count <= 6,
         "sim-core must have at most six dependencies, found {count}"
@@ -152,11 +134,11 @@ fn core_has_at_most_six_dependencies() {
 }
 
 #[test]
-fn the_kernel_never_imports_the_engine() {
+fn the_kernel_performs_no_io() {
     assert_no_code_contains(
-        "sim-core/src/kernel",
-        &["sim::", "trace::", "std::net", "std::fs"],
-        "the kernel must not import the engine",
+        "sim-core/kernel/src",
+        &["std::net", "std::fs"],
+        "the kernel must not perform I/O",
     );
 }
 
@@ -172,20 +154,18 @@ fn parser_contains_no_scenario_keywords() {
 #[test]
 fn the_trace_never_imports_the_engine() {
     assert_no_code_contains(
-        "sim-core/src/trace",
+        "sim-core/engine/src/trace",
         &["crate::sim"],
         "traces must be readable without the simulator",
     );
 }
 
+/// A `no_std` crate cannot print, read a clock or open a socket.
 #[test]
-fn protocols_import_no_driver() {
-    for directory in ["protocols/src", "protocols/spec/src"] {
-        assert_no_code_contains(
-            directory,
-            &["sim::", "trace::", "std::"],
-            "protocols must not import a driver",
-        );
+fn families_do_not_use_the_standard_library() {
+    for family in families() {
+        let directory = format!("protocols/{family}/src");
+        assert_no_code_contains(&directory, &["std::"], "protocols must not use `std`");
         let text = fs::read_to_string(root().join(directory).join("lib.rs"))
             .expect("lib.rs should be readable");
         assert!(text.contains("#![no_std]"));
@@ -196,10 +176,9 @@ fn protocols_import_no_driver() {
 fn only_the_cli_prints() {
     let patterns = ["println!", "print!(", "std::env", "stdout()"];
     for directory in [
-        "sim-core/src",
-        "adapter/src",
-        "protocols/src",
-        "protocols/spec/src",
+        "sim-core/engine/src",
+        "adapter/rust/src",
+        "sim-core/kernel/src",
         "scenarios/src",
         "protocols/builtin/src",
         "sim-core/stats/src",
@@ -209,7 +188,7 @@ fn only_the_cli_prints() {
         assert_no_code_contains(directory, &patterns, "library crates must not print");
     }
     // The stable storage tests communicate with a child process.
-    for (path, text) in rust_sources(&root().join("udp/src")) {
+    for (path, text) in rust_sources(&root().join("udp/runtime/src")) {
         let is_test = path.file_name().is_some_and(|name| name == "tests.rs");
         // The only allowed environment variable is the one that disables the Linux-only optimizations.
         let is_checked = |line: &&str| !is_test && !line.contains("STORMGLASS_PORTABLE");
@@ -228,10 +207,9 @@ fn only_the_cli_prints() {
 #[test]
 fn only_real_network_code_uses_sockets() {
     for directory in [
-        "sim-core/src",
-        "adapter/src",
-        "protocols/src",
-        "protocols/spec/src",
+        "sim-core/engine/src",
+        "adapter/rust/src",
+        "sim-core/kernel/src",
         "scenarios/src",
         "protocols/builtin/src",
         "sim-core/stats/src",
@@ -245,21 +223,15 @@ fn only_real_network_code_uses_sockets() {
     }
 }
 
+/// The workspace's lints forbid `unsafe`.
 #[test]
 fn no_crate_has_unsafe_code() {
-    for (name, file) in [
-        ("sim-core", "lib.rs"),
-        ("protocols", "lib.rs"),
-        ("protocols/spec", "lib.rs"),
-        ("scenarios", "lib.rs"),
-        ("udp", "lib.rs"),
-        ("udp/cluster", "lib.rs"),
-        ("protocols/builtin", "lib.rs"),
-        ("cli", "lib.rs"),
-        ("cli", "main.rs"),
-    ] {
-        let text = fs::read_to_string(root().join(name).join("src").join(file))
-            .expect("the crate root should be readable");
-        assert!(text.contains("#![forbid(unsafe_code)]"), "{name}");
+    assert!(manifest("").contains("unsafe_code = \"forbid\""));
+    let others = "sim-core/kernel sim-core/engine scenarios udp/runtime udp/cluster protocols/builtin commands cli";
+    let families = families().into_iter().map(|it| format!("protocols/{it}"));
+    for directory in others.split(' ').map(str::to_owned).chain(families) {
+        let manifest = manifest(&directory);
+        let mut lints = manifest.lines().skip_while(|it| *it != "[lints]");
+        assert_eq!(lints.nth(1), Some("workspace = true"), "{directory}");
     }
 }

@@ -1,7 +1,6 @@
 //! The scenario library: every file is documented, and its resolved form gives the same run.
 
 use std::fs;
-
 use std::path::Path;
 use std::sync::Mutex;
 use std::thread;

@@ -2,13 +2,13 @@
 
 use std::collections::BTreeSet;
 
+use engine::sim::{AnyEngine, BootState, InstanceConfig, Output, SimOutcome, StopReason};
+use kernel::id::NodeId;
+use kernel::time::SimTime;
 use scenarios::format::Scenario;
 use scenarios::run::{
     AssertionStatus, PartRun, Run, SharedHistory, evaluate_outcome, real_time_limitations,
 };
-use sim_core::kernel::id::NodeId;
-use sim_core::kernel::time::SimTime;
-use sim_core::sim::{AnyEngine, BootState, InstanceConfig, Output, SimOutcome, StopReason};
 
 use crate::golden::library_runs;
 

@@ -1,11 +1,11 @@
 //! Dynamic membership: obligations of nodes that join and leave, and how they are reported.
 
 use builtin::builtin_registry;
+use engine::sim::{BootState, InstanceConfig, Output};
+use kernel::id::NodeId;
+use kernel::time::{SimDuration, SimTime};
 use scenarios::format::{Overrides, Scenario, Sources, read};
 use scenarios::run::{AssertionStatus, RunOptions};
-use sim_core::kernel::id::NodeId;
-use sim_core::kernel::time::{SimDuration, SimTime};
-use sim_core::sim::{BootState, InstanceConfig, Output};
 
 /// Parses a scenario with the given `fields`. If it is invalid, returns the title and label of each diagnostic.
 fn scenario(fields: &str) -> Result<Scenario, Vec<String>> {

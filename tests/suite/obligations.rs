@@ -1,12 +1,12 @@
 //! Liveness obligations: met in time, met late, or still pending when the run ends.
 
-use protocols::multicast::property::{Guarantees, checker};
-use protocols::multicast::{BestEffort, Deliver, Multicast, MulticastPort, Reliable};
-use sim_core::kernel::id::NodeId;
-use sim_core::kernel::property::{
+use kernel::id::NodeId;
+use kernel::property::{
     CheckResult, Disruptions, Moment, Observation, Property, Quiescence, RunEnd,
 };
-use sim_core::kernel::time::{SimDuration, SimTime};
+use kernel::time::{SimDuration, SimTime};
+use multicast::property::{Guarantees, checker};
+use multicast::{BestEffort, Deliver, Multicast, MulticastPort, Reliable};
 
 type Port<G> = MulticastPort<u8, G>;
 

@@ -1,10 +1,10 @@
 //! Stepping through a run reproduces it and shows the changes made by each event.
 
 use builtin::builtin_registry;
+use engine::trace::TraceEventKind;
+use kernel::id::NodeId;
 use scenarios::format::{Overrides, Sources, read};
 use scenarios::run::{AssertionStatus, Playback, RunOptions, playback, run};
-use sim_core::kernel::id::NodeId;
-use sim_core::trace::TraceEventKind;
 
 /// Returns the playback of a run in which the sender crashes after sending to node 1, and node 1 does not relay.
 fn example_playback() -> Playback {

@@ -2,12 +2,12 @@
 
 use std::sync::atomic::{AtomicU32, Ordering};
 
-use protocols::multicast::{BestEffort, Deliver, Multicast, MulticastPort};
+use kernel::prelude::*;
+use kernel::text::Text;
+use multicast::{BestEffort, Deliver, Multicast, MulticastPort};
 use scenarios::format::{Overrides, Sources, read};
 use scenarios::registry::Registry;
 use scenarios::run::{AssertionStatus, Run, RunOptions, Verdict, run};
-use sim_core::kernel::prelude::*;
-use sim_core::kernel::text::Text;
 
 /// The bug in the test protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -456,11 +456,7 @@ fn fault_draws_do_not_depend_on_list_position() {
     let single_fault = run_eager_multicast(&format!("{ONE_MULTICAST}, faults: [{crash}]")).crashed;
     let second =
         run_eager_multicast(&format!("{ONE_MULTICAST}, faults: [{first}, {crash}]")).crashed;
-    let times = |crashed: &std::collections::BTreeMap<
-        NodeId,
-        sim_core::kernel::property::Moment,
-    >|
-     -> Vec<_> {
+    let times = |crashed: &std::collections::BTreeMap<NodeId, kernel::property::Moment>| -> Vec<_> {
         crashed
             .iter()
             .filter(|(node, _)| **node != NodeId(19))

@@ -1,13 +1,13 @@
 //! Layer composition: requests are passed down immediately, indications are queued, timers and disk writes are routed
 //! to their layer, and roles are isolated.
 
+use engine::sim::{Setup, Sim};
+use kernel::disk::DiskPair;
+use kernel::port::Ind;
+use kernel::prelude::*;
+use kernel::test_harness::TestHarness;
 use macros::payload;
 use serde::{Deserialize, Serialize};
-use sim_core::kernel::disk::DiskPair;
-use sim_core::kernel::port::Ind;
-use sim_core::kernel::prelude::*;
-use sim_core::kernel::test_harness::TestHarness;
-use sim_core::sim::{Setup, Sim};
 
 /// A port that carries numbers. `HEIGHT` gives each level of the stack a distinct port type.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]

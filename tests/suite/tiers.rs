@@ -4,11 +4,11 @@ use crate::imports::{root, rust_sources};
 
 /// Packages, and the directories of their tests that `.ci/slow` compiles.
 const SLOW_TIER: [(&str, &str); 5] = [
-    ("stormglass", "cli/src"),
+    ("stormglass-commands", "commands/src"),
     ("stormglass", "cli/tests/cli"),
     ("stormglass-scenarios", "scenarios/src"),
     ("stormglass-tests", "tests/suite"),
-    ("stormglass-udp", "udp/src"),
+    ("stormglass-udp", "udp/runtime/src"),
 ];
 
 #[test]
@@ -17,7 +17,7 @@ fn every_ignored_test_is_in_a_tier() {
     for (package, _) in SLOW_TIER {
         assert!(script.contains(&format!("-p {package} ")), "{package}");
     }
-    let crates = "adapter cli protocols scenarios sim-core tests/adapter tests/allocations tests/suite udp viz/src viz/tests";
+    let crates = "adapter cli commands protocols scenarios sim-core tests/adapter tests/allocations tests/suite udp viz/src viz/tests";
     let sources = crates
         .split(' ')
         .flat_map(|it| rust_sources(&root().join(it)));
@@ -27,9 +27,14 @@ fn every_ignored_test_is_in_a_tier() {
         for reason in attributes.filter_map(|line| line.strip_prefix("#[ignore")) {
             let prefixes: &[&str] = if is_in("cli/tests/cli/tools") {
                 &["needs "]
-            } else if is_in("tests/suite/published") {
+            } else if path.parent().is_some_and(|it| it.ends_with("published")) {
                 &["slow: ", "nightly: "]
-            } else if SLOW_TIER.into_iter().any(|(_, directory)| is_in(directory)) {
+            } else if is_in("protocols")
+                && !path
+                    .strip_prefix(root())
+                    .is_ok_and(|it| it.iter().any(|it| it == "src"))
+                || SLOW_TIER.into_iter().any(|(_, directory)| is_in(directory))
+            {
                 &["slow: "]
             } else {
                 panic!("{}: add this package to .ci/slow", path.display());

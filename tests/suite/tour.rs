@@ -8,7 +8,7 @@ use scenarios::testing::runs;
 
 #[path = "../tour/acked.rs"]
 mod acked;
-#[path = "../../udp/examples/hello.rs"]
+#[path = "../../udp/runtime/examples/hello.rs"]
 mod hello;
 #[path = "../tour/tickets.rs"]
 mod tickets;
@@ -18,7 +18,7 @@ mod tickets;
 fn custom_protocol_runs_in_a_scenario() {
     for run in runs(
         &tickets::registry(),
-        Path::new(env!("CARGO_MANIFEST_DIR")).join("tour/tickets.ron"),
+        Path::new(env!("CARGO_MANIFEST_DIR")).join("../tour/tickets.ron"),
     ) {
         insta::with_settings!({ omit_expression => true, snapshot_path => "golden" }, {
             insta::assert_snapshot!(run.title().replace('/', "."), run.snapshot());
@@ -29,7 +29,7 @@ fn custom_protocol_runs_in_a_scenario() {
 /// The code in the guide matches the code tested here.
 #[test]
 fn guide_matches_tickets_source() {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR"));
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
     let page = fs::read_to_string(root.join("../docs/custom-ports.md"))
         .expect("docs/custom-ports.md should be readable");
     for file in ["tickets.rs", "tickets.ron"] {
@@ -45,7 +45,7 @@ fn guide_matches_tickets_source() {
 /// The code blocks of the tutorial form a protocol that passes its scenario and fails the variant with the bug.
 #[test]
 fn protocol_tutorial_works() {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR"));
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
     let read = |file: &str| {
         let text = fs::read_to_string(root.join(file)).expect("the file should be readable");
         text.replace("\r\n", "\n")
@@ -75,10 +75,10 @@ fn custom_protocol_can_be_hosted() {
 /// The hosting example matches the code in the guide.
 #[test]
 fn guide_matches_hosting_example() {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
     let read =
         |file: &str| fs::read_to_string(root.join(file)).expect("the file should be readable");
-    let (page, example) = (read("docs/udp.md"), read("udp/examples/hello.rs"));
+    let (page, example) = (read("docs/udp.md"), read("udp/runtime/examples/hello.rs"));
     let strip_indentation = |text: &str| -> String {
         text.lines()
             .map(|line| line.trim().to_owned() + "\n")
@@ -93,6 +93,6 @@ fn guide_matches_hosting_example() {
         .expect("the guide should have a hosting example");
     assert!(
         strip_indentation(&example).contains(&strip_indentation(excerpt)),
-        "docs/udp.md does not match udp/examples/hello.rs"
+        "docs/udp.md does not match udp/runtime/examples/hello.rs"
     );
 }

@@ -3,11 +3,11 @@
 use std::io::{self, Write};
 
 use builtin::builtin_registry;
+use engine::trace::text;
+use kernel::canonical::StableHasher;
 use scenarios::format::{Overrides, Scenario, Sources, read};
 use scenarios::run::{Run, RunOptions};
 use scenarios::storage::trace::{TraceHeader, TraceReader, TraceWriter};
-use sim_core::kernel::canonical::StableHasher;
-use sim_core::trace::text;
 
 use crate::golden::library_runs;
 
@@ -59,7 +59,7 @@ fn disk_trace_matches_in_memory_trace(max_events: u64) {
             text::render(trace),
             "{title}"
         );
-        let causes = |trace: &sim_core::trace::Trace| -> Vec<(u64, u64)> {
+        let causes = |trace: &engine::trace::Trace| -> Vec<(u64, u64)> {
             trace
                 .events
                 .iter()

@@ -1,7 +1,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
+use stormglass::multicast::{BestEffort, Deliver, Multicast, MulticastPort};
 use stormglass::prelude::*;
-use stormglass::spec::multicast::{BestEffort, Deliver, Multicast, MulticastPort};
 
 /// A message. The sender numbers its multicasts consecutively.
 #[payload]

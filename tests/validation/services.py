@@ -26,7 +26,7 @@ import time
 from dataclasses import dataclass
 from pathlib import Path
 
-SCENARIOS = Path(__file__).resolve().parents[2] / "scenarios/library/services"
+SCENARIOS = Path(__file__).resolve().parents[2] / "scenarios/library/rpc"
 HOST = "127.0.0.1"
 
 # Parameters of both the real load and the scenarios. Those in `DURATIONS` are in seconds.

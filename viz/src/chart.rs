@@ -1,6 +1,6 @@
 //! The chart data model, independent of layout.
 
-use sim_core::kernel::property::MetricUnit;
+use kernel::property::MetricUnit;
 
 /// A chart with a title, two axes and a body. [`Chart::svg`] and [`Chart::png`] draw it.
 #[derive(Clone, Debug, PartialEq)]

@@ -3,8 +3,8 @@
 //! The layout follows Sugiyama, Tagawa and Toda 1981. Edges lead from left to right. An edge
 //! has a slot in every column that it crosses, so it never passes through a box or a label.
 
+use kernel::protocol_spec::{Label, LabeledGraph};
 use plotters::style::text_anchor::HPos;
-use sim_core::kernel::protocol_spec::{Label, LabeledGraph};
 
 use crate::backend::{Coord, Painter};
 use crate::chart::to_f64;

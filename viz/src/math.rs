@@ -1,6 +1,6 @@
 //! Powers of ten computed with basic arithmetic only, so that images are identical on every machine.
 
-use sim_core::kernel::random::detmath::ln;
+use kernel::random::detmath::ln;
 
 /// Returns 10 raised to an integer power.
 pub(crate) fn pow10(power: i32) -> f64 {

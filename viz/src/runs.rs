@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use sim_core::trace::{Trace, TraceEvent, TraceEventKind};
+use engine::trace::{Trace, TraceEvent, TraceEventKind};
 
 use crate::chart::{Axis, Chart, Point, Series, Shape, Unit, to_f64};
 

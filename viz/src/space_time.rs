@@ -4,9 +4,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use engine::trace::{Trace, TraceEvent, TraceEventKind, text};
+use kernel::id::NodeId;
 use plotters::style::text_anchor::HPos;
-use sim_core::kernel::id::NodeId;
-use sim_core::trace::{Trace, TraceEvent, TraceEventKind, text};
 
 use crate::backend::{Coord, Painter};
 use crate::chart::to_f64;

@@ -3,8 +3,8 @@
 use std::fmt::Write;
 use std::slice;
 
+use kernel::text::is_printable;
 use plotters::style::text_anchor::HPos;
-use sim_core::kernel::text::is_printable;
 
 use crate::backend::{Coord, Dash, Painter};
 use crate::chart::Chart;

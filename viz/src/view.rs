@@ -7,12 +7,12 @@
 use std::collections::BTreeMap;
 use std::fmt::Write;
 
+use engine::trace::{EventFields, Trace, TraceEventKind};
+use kernel::id::NodeId;
+use kernel::time::SimDuration;
 use miniz_oxide::deflate::compress_to_vec_zlib;
 use serde::Serialize;
 use serde_json::{Value, json};
-use sim_core::kernel::id::NodeId;
-use sim_core::kernel::time::SimDuration;
-use sim_core::trace::{EventFields, Trace, TraceEventKind};
 
 use crate::Unit;
 

@@ -1,10 +1,10 @@
 //! Tests of the data embedded in the trace viewer, and of space-time diagrams. The viewer's own tests read the same
 //! data snapshot.
 
+use engine::trace::{DropReason, StringId, Trace, TraceEvent, TraceEventKind};
+use kernel::id::NodeId;
+use kernel::time::{SimDuration, SimTime};
 use serde_json::json;
-use sim_core::kernel::id::NodeId;
-use sim_core::kernel::time::{SimDuration, SimTime};
-use sim_core::trace::{DropReason, StringId, Trace, TraceEvent, TraceEventKind};
 use viz::Theme;
 use viz::space_time::SpaceTimeDiagram;
 use viz::view::{AssertionStatusChange, StateSnapshot, ViewerRun, render_html};

@@ -5,12 +5,12 @@ use std::ffi::{CStr, c_int, c_long, c_uint, c_void};
 use std::sync::atomic::{AtomicPtr, Ordering};
 use std::{io, mem, ptr};
 
+use kernel::env::ReadCounts;
+use kernel::interposer::SystemInputs;
+use kernel::time::LocalTime;
 use libc::{clockid_t, timespec};
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{Rng, SeedableRng};
-use sim_core::kernel::env::ReadCounts;
-use sim_core::kernel::interposer::SystemInputs;
-use sim_core::kernel::time::LocalTime;
 
 const NANOS_PER_SECOND: i64 = 1_000_000_000;
 /// The wall clock at the start of a run, in seconds since 1970: 2025-01-01 00:00:00 UTC.
@@ -233,7 +233,7 @@ mod tests {
     use std::thread;
     use std::time::{Duration, Instant, SystemTime};
 
-    use sim_core::kernel::interposer::Interposer;
+    use kernel::interposer::Interposer;
 
     use super::*;
     use crate::LibcInterposer;

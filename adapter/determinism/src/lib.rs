@@ -3,7 +3,7 @@
 //! Add this line to the protocol's `impl ProtocolSpec`:
 //!
 //! ```
-//! # use sim_core::kernel::prelude::*;
+//! # use kernel::prelude::*;
 //! # use determinism::LibcInterposer;
 //! const INTERPOSER: Option<&dyn Interposer> = Some(&LibcInterposer);
 //! ```
@@ -21,8 +21,8 @@
 //! * The nodes of a simulation share their thread-local variables.
 //! * The entropy is predictable, even over real sockets. Never use it for real keys.
 
-use sim_core::kernel::env::ReadCounts;
-use sim_core::kernel::interposer::{Interposer, SystemInputs};
+use kernel::env::ReadCounts;
+use kernel::interposer::{Interposer, SystemInputs};
 
 #[cfg(all(
     target_os = "linux",

@@ -2,9 +2,9 @@
 
 use std::fmt;
 
+use kernel::id::NodeId;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
-use sim_core::kernel::id::NodeId;
 
 /// The names of Maelstrom's services.
 pub(crate) const SERVICES: [&str; 4] = ["lin-kv", "seq-kv", "lww-kv", "lin-tso"];

@@ -3,10 +3,10 @@
 use std::marker::PhantomData;
 
 use adapter::{Context, Packet, StateMachine, host};
+use kernel::prelude::*;
+use kernel::settings::Settings;
+use kernel::summary::summary;
 use serde_json::Value;
-use sim_core::kernel::prelude::*;
-use sim_core::kernel::settings::Settings;
-use sim_core::kernel::summary::summary;
 
 use crate::message::Message;
 use crate::program::{Program, ProgramSettings};

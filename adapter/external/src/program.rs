@@ -7,14 +7,14 @@ use std::path::{PathBuf, is_separator};
 use std::process::Command;
 
 use adapter::{Context, Log, StateMachine};
+use kernel::prelude::*;
+use kernel::protocol_spec::{ExternalProgram, RealTimeExceeded};
+use kernel::settings::Named;
+use kernel::text::is_printable;
 use macros::Settings;
 use serde::Deserialize;
 use serde_json::json;
 use serde_json::value::RawValue;
-use sim_core::kernel::prelude::*;
-use sim_core::kernel::protocol_spec::{ExternalProgram, RealTimeExceeded};
-use sim_core::kernel::settings::Named;
-use sim_core::kernel::text::is_printable;
 use supervisor::{Clocks, Options, StepEnd};
 
 use crate::message::{Message, SERVICES, parse_client, parse_node};

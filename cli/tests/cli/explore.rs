@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use stormglass::protocols::multicast::EagerSettings;
+use stormglass::multicast::EagerSettings;
 use stormglass::testing::Check;
 
 use crate::common::{library_path, repository_root, run_combined, temp_dir};

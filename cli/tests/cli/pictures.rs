@@ -328,7 +328,7 @@ fn guide_images_match_their_commands() {
     run_successfully(dir, &["run", "-q", &library_path("rpc/brown-out.ron")]);
     let over_time = ["--over-time", "success_ratio", "-o", "brown-out.svg"];
     run_successfully(dir, &[&["plot", "latest"], &over_time[..]].concat());
-    run_successfully(dir, &["run", "-q", &library_path("services/checkout.ron")]);
+    run_successfully(dir, &["run", "-q", &library_path("rpc/checkout.ron")]);
     let graph = "plot latest --graph --from 11s --until 15s -o checkout.svg";
     run_successfully(dir, &graph.split(' ').collect::<Vec<_>>());
     let mut images = vec![
@@ -340,13 +340,8 @@ fn guide_images_match_their_commands() {
         "frieze-grimmett",
     ];
     for (name, variant, metric, image) in [
-        ("consensus/cap", "", "success_ratio", "cap"),
-        (
-            "consensus/cap",
-            "slow-clock",
-            "success_ratio",
-            "cap-slow-clock",
-        ),
+        ("rpc/cap", "", "success_ratio", "cap"),
+        ("rpc/cap", "slow-clock", "success_ratio", "cap-slow-clock"),
         (
             "consensus/asymmetric-partition",
             "no-pre-vote",

@@ -1,5 +1,5 @@
 use stormglass::prelude::*;
-use stormglass::spec::multicast::{BestEffort, Multicast, Deliver, MulticastPort};
+use stormglass::multicast::{BestEffort, Multicast, Deliver, MulticastPort};
 
 struct Message(Text);
 

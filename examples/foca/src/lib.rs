@@ -6,7 +6,7 @@ use foca::{AccumulatingRuntime, Codec, Identity, OwnedNotification, PostcardCode
 use rand::{SeedableRng, rngs::Xoshiro256PlusPlus as Rng};
 use stormglass::adapter::{Context, Log, StateMachine};
 use stormglass::prelude::*;
-use stormglass::spec::detector::DetectorEvent::{Restore, Suspect};
+use stormglass::detectors::DetectorEvent::{Restore, Suspect};
 
 mod settings;
 pub use settings::Foca;

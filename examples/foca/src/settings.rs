@@ -3,7 +3,7 @@
 use foca::Config;
 use stormglass::adapter::{Packet, host};
 use stormglass::prelude::*;
-use stormglass::spec::detector::{Detector, EventuallyAccurate};
+use stormglass::detectors::{Detector, EventuallyAccurate};
 
 use crate::Node;
 

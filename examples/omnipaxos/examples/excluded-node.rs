@@ -2,9 +2,10 @@
 
 mod common;
 
-use common::{Cluster, Put, server};
 use omnipaxos::storage::Storage;
 use omnipaxos_storage::memory_storage::MemoryStorage;
+
+use common::{Cluster, Put, server};
 
 /// Returns whether server 3 rejoins after it misses the first election.
 fn rejoins(restarts: bool) -> bool {

@@ -8,7 +8,7 @@ use omnipaxos::util::LogEntry;
 use serde::{Deserialize, Serialize};
 use stormglass::adapter::{Context, StateMachine};
 use stormglass::prelude::{NodeId, SimDuration, Text};
-use stormglass::spec::replicated_log::{LogIndication, LogRequest};
+use stormglass::consensus::replicated_log::{LogIndication, LogRequest};
 
 mod known_bugs;
 mod session;

@@ -4,7 +4,7 @@ use omnipaxos::util::FlexibleQuorum;
 use omnipaxos::{ClusterConfig, ServerConfig};
 use stormglass::adapter::{Packet, host};
 use stormglass::prelude::*;
-use stormglass::spec::replicated_log::ReplicatedLog;
+use stormglass::consensus::replicated_log::ReplicatedLog;
 
 use crate::{Instance, Node, Store, paxos_id};
 

@@ -7,7 +7,7 @@ use raft::prelude::*;
 use raft::{SnapshotStatus, StateRole};
 use stormglass::adapter::{Context, StateMachine};
 use stormglass::prelude::{NodeId, SimDuration, Text};
-use stormglass::spec::replicated_log::{LogIndication, LogRequest};
+use stormglass::consensus::replicated_log::{LogIndication, LogRequest};
 
 mod settings;
 mod store;

@@ -4,7 +4,7 @@ use raft::prelude::*;
 use stormglass::adapter::{Packet, host};
 use stormglass::determinism::LibcInterposer;
 use stormglass::prelude::*;
-use stormglass::spec::replicated_log::{LogRequest, ReplicatedLog};
+use stormglass::consensus::replicated_log::{LogRequest, ReplicatedLog};
 
 use crate::{Node, raft_id};
 

@@ -1,10 +1,10 @@
 //! The consensus port in JSON, for external programs.
 
+use consensus::{Consensus, Decide, Propose, Uniform};
 use external::JsonPort;
+use kernel::prelude::*;
+use kernel::text::Text;
 use serde_json::{Value, json};
-use sim_core::kernel::prelude::*;
-use sim_core::kernel::text::Text;
-use spec::consensus::{Consensus, Decide, Propose, Uniform};
 
 #[derive(Clone, Debug)]
 pub struct JsonConsensus;

@@ -1,10 +1,10 @@
 //! The multicast port in JSON, for external programs.
 
 use external::{JsonPort, parse_node};
+use kernel::prelude::*;
+use kernel::text::Text;
+use multicast::{Deliver, Multicast, MulticastPort};
 use serde_json::{Value, json};
-use sim_core::kernel::prelude::*;
-use sim_core::kernel::text::Text;
-use spec::multicast::{Deliver, Multicast, MulticastPort};
 
 #[derive(Clone, Debug)]
 pub struct JsonMulticast;

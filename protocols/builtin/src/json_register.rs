@@ -1,10 +1,10 @@
 //! The register port in JSON, for external programs.
 
 use external::JsonPort;
+use kernel::prelude::*;
+use kernel::text::Text;
+use replication::{Atomic, Register, RegisterOperation, Reply};
 use serde_json::{Value, json};
-use sim_core::kernel::prelude::*;
-use sim_core::kernel::text::Text;
-use spec::register::{Atomic, Register, RegisterOperation, Reply};
 
 #[derive(Clone, Debug)]
 pub struct JsonRegister;

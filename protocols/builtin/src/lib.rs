@@ -8,10 +8,6 @@ mod json_register;
 
 use std::sync::LazyLock;
 
-use protocols::{
-    clock, consensus, coordination, detectors, gossip, messaging, multicast, replication, rpc,
-    services, snapshot, standalone_links,
-};
 use scenarios::registry::Registry;
 
 /// Returns the registry of built-in protocols.
@@ -25,7 +21,7 @@ pub fn builtin_registry() -> &'static Registry {
 fn registry() -> Registry {
     Registry::new()
         .with::<multicast::BestEffortSettings>()
-        .with::<clock::ClockedSettings>()
+        .with::<multicast::clocked::ClockedSettings>()
         .with::<multicast::EagerSettings>()
         .with::<multicast::LazySettings>()
         .with::<multicast::MajorityAckSettings>()
@@ -37,27 +33,27 @@ fn registry() -> Registry {
         .with::<gossip::EagerSettings>()
         .with::<gossip::LazySettings>()
         .with::<gossip::LazyPushSettings>()
-        .with::<standalone_links::FairLossLink>()
-        .with::<standalone_links::StubbornLink>()
-        .with::<standalone_links::ReliableLink>()
-        .with::<standalone_links::LoggedLink>()
-        .with::<standalone_links::FifoLink>()
-        .with::<standalone_links::AuthenticatedLink>()
+        .with::<base::standalone_links::FairLossLink>()
+        .with::<base::standalone_links::StubbornLink>()
+        .with::<base::standalone_links::ReliableLink>()
+        .with::<base::standalone_links::LoggedLink>()
+        .with::<base::standalone_links::FifoLink>()
+        .with::<base::standalone_links::AuthenticatedLink>()
         .with::<replication::LastWriterWinsSettings>()
         .with::<replication::QuorumSettings>()
         .with::<replication::crdt::CrdtSettings>()
-        .with::<snapshot::ChandyLamportSettings>()
-        .with::<clock::CristianSettings>()
+        .with::<coordination::snapshot::ChandyLamportSettings>()
+        .with::<coordination::clock_sync::CristianSettings>()
         .with::<coordination::lease::Settings>()
         .with::<coordination::exclusion::CentralServerSettings>()
         .with::<coordination::exclusion::TokenRingSettings>()
         .with::<coordination::exclusion::LamportExclusionSettings>()
         .with::<coordination::exclusion::RicartAgrawalaSettings>()
         .with::<coordination::exclusion::MaekawaSettings>()
-        .with::<protocols::group::ProcessGroupSettings>()
-        .with::<protocols::shared_memory::IvySettings>()
+        .with::<multicast::group::ProcessGroupSettings>()
+        .with::<replication::shared_memory::IvySettings>()
         .with::<rpc::RetryRpcSettings>()
-        .with::<services::ServicesSettings>()
+        .with::<rpc::services::ServicesSettings>()
         .with::<messaging::queue::QueueSpec>()
         .with::<messaging::partitioned_log::PartitionedLogSettings>()
         .with::<messaging::partitioned_log::in_sync::InSyncSettings>()
@@ -65,9 +61,9 @@ fn registry() -> Registry {
         .with::<messaging::publish_subscribe::TopicsSettings>()
         .with::<consensus::PaxosSettings>()
         .with::<consensus::BenOrSettings>()
-        .with::<coordination::atomic_commit::TwoPhaseSettings>()
-        .with::<coordination::atomic_commit::ThreePhaseSettings>()
-        .with::<coordination::saga::SagaSettings>()
+        .with::<consensus::atomic_commit::TwoPhaseSettings>()
+        .with::<consensus::atomic_commit::ThreePhaseSettings>()
+        .with::<messaging::saga::SagaSettings>()
         .with::<consensus::raft::RaftSpec>()
         .with::<consensus::pbft::PbftSpec>()
         .with::<rpc::ReplicatedServiceSettings>()

@@ -5,6 +5,8 @@
 
 use std::collections::BTreeSet;
 
+use kernel::random::detmath::{exp, ln};
+
 use crate::syntax::amount::{Amount, Dimension};
 use crate::syntax::context::Context;
 use crate::syntax::diagnostic::{Code, Diagnostic};
@@ -13,7 +15,6 @@ use crate::syntax::message_text::{join_names, sanitize_input};
 use crate::syntax::range::parse_range;
 use crate::syntax::raw::{Origin, RawRon, ShallowValue};
 use crate::syntax::tokens::trimmed_range;
-use sim_core::kernel::random::detmath::{exp, ln};
 
 /// Maximum number of values per axis. A larger axis is probably a typo.
 const VALUES_MAX: usize = 10_000;

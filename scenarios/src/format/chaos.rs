@@ -8,7 +8,7 @@ use crate::syntax::forms::list;
 use crate::syntax::resolved::RonValue;
 use crate::syntax::scalars::{integer, to_unquoted_ron};
 
-pub use sim_core::kernel::protocol_spec::FaultFamily;
+pub use kernel::protocol_spec::FaultFamily;
 
 /// The settings for the random faults that a search injects.
 #[derive(Clone, Debug, PartialEq, Eq)]

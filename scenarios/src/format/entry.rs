@@ -1,13 +1,13 @@
 //! The descriptions of link guarantees and metrics.
 
-use sim_core::kernel::property::Windowing;
+use kernel::property::Windowing;
 
 pub use crate::registry::{ConfiguredProtocol, RegistryEntry};
-pub use sim_core::kernel::property::MetricUnit;
-pub use sim_core::kernel::protocol_spec::{
+pub use kernel::property::MetricUnit;
+pub use kernel::protocol_spec::{
     FaultModel, FaultTolerance, MessageComplexity, MessageCost, ProtocolInfo, Template,
 };
-pub use sim_core::kernel::settings::MarkInfo;
+pub use kernel::settings::MarkInfo;
 
 /// A guarantee that links provide or that a protocol requires. The numbers in parentheses are module numbers in the
 /// textbook by Cachin, Guerraoui and Rodrigues (CGR).

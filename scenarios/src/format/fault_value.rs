@@ -1,10 +1,10 @@
 //! Declares a fault or a Byzantine behavior once, and derives its type, its parser and its writer.
 
-use sim_core::kernel::id::NodeId;
-use sim_core::kernel::random::{Delay, Probability};
-use sim_core::kernel::time::SimDuration;
+use kernel::id::NodeId;
+use kernel::random::{Delay, Probability};
+use kernel::time::SimDuration;
 
-use super::declare_delay::write_delay;
+use super::delay::write_delay;
 use super::nodes::NodeSet;
 use crate::syntax::expr::format_number;
 use crate::syntax::resolved::RonValue;

@@ -2,12 +2,22 @@
 
 use std::fmt;
 
+use base::link::BatchConfig;
+use base::link::tcp::TcpSettings;
 use derive_more::Display;
-use sim_core::kernel::time::SimDuration;
-use spec::link::BatchConfig;
-use spec::link::tcp::TcpSettings;
+use kernel::settings::Settings;
+use kernel::time::SimDuration;
 
-use super::entry::LinkGuarantee;
+use super::entry::{ConfiguredProtocol, LinkGuarantee};
+use super::network::NetworkSpec;
+use super::recorded::NetworkRecording;
+use super::scenario::FieldSpans;
+use crate::syntax::choices::{OptionParser, options};
+use crate::syntax::diagnostic::{Code, Diagnostic};
+use crate::syntax::fields::Fields;
+use crate::syntax::forms::{Constructor, Form, structure};
+use crate::syntax::scalars::{flag, integer, positive_time, time};
+use crate::syntax::source_span::SourceSpan;
 use crate::syntax::units::format_size;
 
 /// The link layer between the protocol and the network. It is displayed in scenario syntax.
@@ -232,4 +242,253 @@ fn tcp_options(settings: &TcpSettings) -> Vec<String> {
         user_timeout.map(|timeout| format!("user_timeout: \"{timeout}\"")),
     ];
     options.into_iter().flatten().collect()
+}
+
+options! {
+    LAYERS: OptionParser<LinkLayerSpec> = {
+        noun: "link type",
+        list_command: "list links",
+        example_template: "links: ..",
+    }
+    /// The raw network, which may lose, duplicate and reorder messages
+    "FairLoss" => |f| {
+        let doc = "Combine messages to the same node into batches. By default, each message is sent immediately.";
+        let batching = f.optional("batching", structure(|f| BatchConfig::read(f)), doc);
+        batching.map_or(LinkLayerSpec::FairLoss, LinkLayerSpec::Batching)
+    },
+    /// Retransmits every message periodically
+    "Stubborn(every: \"100ms\")" => |f| {
+        let every = positive_time().or(SimDuration::from_millis(100));
+        let doc = "Stop retransmitting a message once it is acknowledged";
+        LinkLayerSpec::Stubborn {
+            every: f.field("every", every, "Retransmission interval"),
+            acks: f.field("acks", flag().or(false), doc),
+        }
+    },
+    /// Delivers each message exactly once, using acknowledgments and retransmission
+    "Reliable" => |f| LinkLayerSpec::Reliable(parse_retransmit_settings(f)),
+    /// Reliable even if the receiver crashes and recovers, because delivered messages are persisted
+    "Logged" => |f| LinkLayerSpec::Logged(parse_retransmit_settings(f)),
+    /// Reliable, with delivery in send order
+    "Fifo(rto: \"50ms\")" => |f| LinkLayerSpec::Fifo(parse_retransmit_settings(f)),
+    /// Reliable, and the sender cannot be forged
+    "Authenticated(attempts: 20)" => |f| LinkLayerSpec::Authenticated(parse_retransmit_settings(f)),
+    /// TCP connections, which deliver in send order but lose their messages if they end
+    "Tcp(tls: Tls13)" => |f| LinkLayerSpec::Tcp(TcpSettings::read(f)),
+}
+
+options! {
+    /// The options for `links` in addition to the link layers in `LAYERS`.
+    LINKS: OptionParser<LinkSpec> = {
+        example_template: "links: ..",
+        parent: Some(&LAYERS.vocabulary),
+    }
+    /// Textbook links, whose guarantee is assumed to hold at no message cost
+    "Assumed(Reliable)" => |f| {
+        f.positional();
+        let doc = "Guarantee that is assumed to hold without extra messages";
+        LinkSpec::Assumed(f.field("guarantee", GUARANTEES.choice(), doc))
+    },
+    /// Any link type on top of authenticated encryption: senders cannot be forged, and eavesdroppers cannot read messages
+    "Encrypted(Reliable)" => |f| {
+        f.positional();
+        LinkSpec::Encrypted(f.field("layer", LAYERS.form().or("Reliable"), "Link type whose messages are encrypted"))
+    },
+    /// Links that are deliberately weaker than the protocol requires, to show which properties fail
+    "Weaker(FairLoss)" => |f| {
+        f.positional();
+        LinkSpec::Weaker(f.field("layer", LAYERS.form(), "Link type that is weaker than the protocol requires"))
+    },
+}
+
+options! {
+    GUARANTEES: AssumedGuarantee = {
+        example_template: "links: Assumed(..)",
+    }
+    /// Messages are neither lost nor duplicated
+    "Reliable" => AssumedGuarantee::Reliable,
+    /// Reliable, with delivery in send order
+    "Fifo" => AssumedGuarantee::Fifo,
+    /// Reliable, and the sender cannot be forged
+    "Authenticated" => AssumedGuarantee::Authenticated,
+}
+
+/// Parses `links` and checks that they meet the protocol's requirements.
+pub(super) fn parse_links(
+    f: &mut Fields<'_>,
+    protocol: Option<&ConfiguredProtocol>,
+    network: &NetworkSpec,
+    spans: &FieldSpans,
+) -> LinkSpec {
+    let required = protocol.map_or(LinkGuarantee::FairLoss, |it| it.entry.required_links);
+    let default = if f.is_describing() {
+        "the link type that the protocol requires"
+    } else {
+        required.name()
+    };
+    let span = f.span_of("links");
+    let doc = "Link layer between the protocol and the network";
+    let names = LAYERS.names().chain(LINKS.names()).collect();
+    let form = Constructor::new(names, Some(&LINKS.vocabulary), |f| {
+        match LAYERS.names().any(|name| name == f.name()) {
+            true => LinkSpec::Simulated(LAYERS.value_of(f.name())(f)),
+            false => LINKS.value_of(f.name())(f),
+        }
+    });
+    let parsed = f.field("links", form.or(default).none_if_invalid(), doc);
+    let links = parsed.unwrap_or(LinkSpec::Simulated(LinkLayerSpec::FairLoss));
+    if parsed.is_some() && !matches!(links, LinkSpec::Weaker(_)) {
+        let name = protocol.map_or("", |it| it.entry.info.name);
+        if !links.guarantee().implies(required) {
+            report_weak_links(f, span, name, required, links);
+        }
+    }
+    if let (LinkSpec::Weaker(layer), false) = (links, f.is_describing())
+        && parsed.is_some()
+        && layer.guarantee().implies(required)
+    {
+        let title = format!(
+            "{} links are not weaker than the protocol requires",
+            layer.name()
+        );
+        let diagnostic =
+            Diagnostic::error(Code::S121, span, title).label("these links are sufficient");
+        f.report(diagnostic.help(format!("write `links: {layer}`"), Vec::new()));
+    }
+    if links.is_assumed() && !f.is_describing() {
+        check_assumed_links(f, span, links, network, spans);
+    }
+    links
+}
+
+fn parse_retransmit_settings(f: &mut Fields<'_>) -> RetransmitSettings {
+    let doc = "Retransmission timeout. By default, it adapts to the measured round-trip time.";
+    let rto = f.optional("rto", time(), doc);
+    if rto == Some(SimDuration::ZERO) {
+        f.report_zero(
+            "rto",
+            "the link would retransmit forever without time advancing",
+        );
+    }
+    let doc = "Maximum number of transmissions per message. Default: unlimited.";
+    let attempts = f.optional("attempts", integer(1..=u32::MAX), doc);
+    let doc = "Limit messages in flight with a TCP-style congestion window. Otherwise, the limit is 1024.";
+    let congestion = f.optional("congestion", flag(), doc) == Some(true);
+    RetransmitSettings {
+        rto,
+        attempts,
+        congestion,
+    }
+}
+
+/// Reports that the links are weaker than the protocol requires.
+fn report_weak_links(
+    f: &mut Fields<'_>,
+    span: SourceSpan,
+    name: &str,
+    required: LinkGuarantee,
+    links: LinkSpec,
+) {
+    let reason = match links.guarantee() {
+        LinkGuarantee::FairLoss if links.is_tcp() => {
+            "Tcp links with a timeout or a connection limit may lose messages"
+        }
+        LinkGuarantee::FairLoss => "FairLoss links may lose messages",
+        LinkGuarantee::Stubborn => "Stubborn links deliver duplicates",
+        _ if required == LinkGuarantee::Logged => {
+            "these links lose track of delivered messages when a node crashes"
+        }
+        _ if required == LinkGuarantee::Fifo => "these links may reorder messages",
+        _ if required == LinkGuarantee::Authenticated => "these links allow forged senders",
+        _ => "these links stop retransmitting after delivery",
+    };
+    let required_name = required.name();
+    let title = format!("`{name}` requires {required_name} links, but {reason}");
+    let diagnostic = Diagnostic::error(Code::S121, span, title).label("too weak");
+    let can_be_assumed = GUARANTEES
+        .names()
+        .any(|guarantee| guarantee == required_name);
+    let weaker = match links {
+        LinkSpec::Simulated(layer) => layer.to_string(),
+        _ => links.guarantee().name().to_owned(),
+    };
+    let help = if links.is_encrypted() {
+        format!("use `Encrypted({required_name})`")
+    } else if can_be_assumed {
+        format!(
+            "use `{required_name}` to simulate such links, `Assumed({required_name})` to assume them, or `Weaker({weaker})` to allow weaker links"
+        )
+    } else {
+        format!(
+            "use `{required_name}` to simulate such links, or `Weaker({weaker})` to allow weaker links"
+        )
+    };
+    f.report(diagnostic.help(help, Vec::new()));
+}
+
+/// Reports loss, duplication and corruption settings, which contradict assumed links.
+fn check_assumed_links(
+    f: &mut Fields<'_>,
+    span: SourceSpan,
+    links: LinkSpec,
+    network: &NetworkSpec,
+    spans: &FieldSpans,
+) {
+    let guarantee_name = links.guarantee().name();
+    let mut conflicts = Vec::new();
+    let default_channel = &network.default_channel;
+    conflicts.extend(
+        (!default_channel.loss.is_never())
+            .then(|| ("loss", default_channel.loss.to_string(), spans.loss)),
+    );
+    for (field, p, field_span) in [
+        ("duplicate", default_channel.duplicate, spans.duplicate),
+        ("corrupt", default_channel.corrupt, spans.corrupt),
+    ] {
+        conflicts.extend((!p.is_never()).then(|| (field, p.to_string(), field_span)));
+    }
+    let is_lossy = |recorded: &Option<NetworkRecording>| {
+        recorded
+            .as_ref()
+            .is_some_and(|recording| recording.conditions.is_lossy())
+    };
+    let mut recorded = Vec::new();
+    recorded.extend(is_lossy(&default_channel.recording).then_some(span));
+    for entry in &network.overrides {
+        let changes = &entry.changes;
+        recorded.extend(is_lossy(&changes.recording).then_some(entry.span));
+        if let Some(loss) = changes.loss.filter(|loss| !loss.is_never()) {
+            conflicts.push(("loss", loss.to_string(), Some(entry.span)));
+        }
+        for (field, p) in [
+            ("duplicate", changes.duplicate),
+            ("corrupt", changes.corrupt),
+        ] {
+            if let Some(p) = p.filter(|p| !p.is_never()) {
+                conflicts.push((field, p.to_string(), Some(entry.span)));
+            }
+        }
+    }
+    let alternatives = format!(
+        "write `links: {guarantee_name}` to simulate the link layer, or `links: Weaker(FairLoss)` to see which properties fail"
+    );
+    for span in recorded {
+        let title = format!("{links} is incompatible with a recording that contains message loss");
+        let diagnostic = Diagnostic::error(Code::S121, span, title);
+        f.report(
+            diagnostic
+                .label("this assumes a perfect network")
+                .help(&alternatives, Vec::new()),
+        );
+    }
+    for (field, value, field_span) in conflicts {
+        let title = format!("{links} is incompatible with `{field}: {value}`");
+        let mut diagnostic =
+            Diagnostic::error(Code::S121, span, title).label("this assumes a perfect network");
+        if let Some(field_span) = field_span {
+            diagnostic = diagnostic.secondary_label(field_span, format!("{field} is {value}"));
+        }
+        let help = format!("remove `{field}`, or {alternatives}");
+        f.report(diagnostic.help(help, Vec::new()));
+    }
 }

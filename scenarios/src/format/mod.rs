@@ -12,40 +12,34 @@
 //! parser, the resolved scenario and `stormglass explain` always agree.
 
 mod axis;
+mod byzantine;
 mod chaos;
+mod churn;
+mod clocks;
 mod columns;
-mod declare;
-mod declare_byzantine;
-mod declare_churn;
-mod declare_clocks;
-mod declare_delay;
-mod declare_faults;
-mod declare_links;
-mod declare_names;
-mod declare_network;
-mod declare_partitions;
-mod declare_regions;
-mod declare_sweep;
-mod declare_topology;
-mod declare_trigger;
-mod declare_workload;
+mod delay;
 mod entry;
 mod examples;
 mod expect;
 mod fault_value;
 mod faults;
 mod links;
+mod names;
 mod network;
 mod nodes;
+mod partitions;
 mod read;
 mod recorded;
+mod regions;
 mod scenario;
 mod scripted;
 mod settings;
 mod shorthand;
 mod sweep;
 mod sweep_assertions;
+mod topology;
 mod triggers;
+mod workload;
 
 pub use crate::syntax::amount::{Amount, Dimension};
 pub use crate::syntax::codes::{Code, Explanation, UnknownCode};
@@ -68,14 +62,11 @@ pub use crate::syntax::source_span::{SourceId, SourceSpan, Sources};
 pub use crate::syntax::units::{Offset, format_size, format_size_rounded, read_bytes};
 pub use crate::syntax::variation::Variation;
 pub use crate::syntax::vocabulary::{FieldDoc, Vocabulary, Word};
+pub use byzantine::BehaviorSpec;
 pub use chaos::{ChaosSettings, FaultFamily};
-pub use declare_byzantine::BehaviorSpec;
-pub use declare_clocks::{Drift, Skew};
-pub use declare_delay::delay_distribution;
-pub use declare_faults::fault_kinds;
-pub(crate) use declare_faults::is_fault_end_field;
-pub(crate) use declare_names::name_fault_targets;
-pub use declare_partitions::Flap;
+pub use clocks::{Drift, Skew};
+pub use delay::delay_distribution;
+pub use engine::sim::{FaultDuration, Loss};
 pub use entry::{
     ConfiguredProtocol, FaultModel, FaultTolerance, LinkGuarantee, MarkInfo, MessageComplexity,
     MessageCost, MetricInfo, MetricKind, MetricUnit, ProtocolInfo, RegistryEntry, Template,
@@ -85,30 +76,31 @@ pub use expect::{
     Assertion, AssertionKind, Comparison, MetricExpr, Statistic, Threshold, TimeWindow,
 };
 pub(crate) use fault_value::FaultValue;
+pub use faults::fault_kinds;
+pub(crate) use faults::is_fault_end_field;
 pub use faults::{
     DiskAfterCrash, DiskCapacity, FaultDefinition, FaultEnd, FaultInfo, FaultKind, FaultSpec,
     FaultStart, ResumeOrder,
 };
+pub use kernel::random::{Delay, Probability};
 pub use links::{AssumedGuarantee, LinkLayerSpec, LinkSpec, RetransmitSettings};
+pub(crate) use names::name_fault_targets;
 pub use network::{
     ChannelChanges, ChannelOverride, ChannelSpec, NetworkSpec, Regions, Routing, Timing,
 };
 pub use nodes::{NODES_MAX, NodeSet, node, nodes};
+pub use partitions::Flap;
 pub(crate) use read::read_tree;
 pub use read::{Overrides, ReadResult, Variant, describe, includes_point, read, validate};
 pub use recorded::NetworkRecording;
-pub use scenario::{
-    FieldSpans, RequestInterval, RequestSchedule, Scenario, StopConditions, StopWhen, TraceLevel,
-    WorkloadEntry,
-};
+pub use scenario::{FieldSpans, Scenario, StopConditions, StopWhen, TraceLevel};
 pub use scripted::{DelayedMessage, MessageSelector, ScriptedDelivery, ScriptedTimer};
-pub use sim_core::kernel::random::{Delay, Probability};
-pub use sim_core::sim::{FaultDuration, Loss};
 pub use sweep::{PredictedValues, Prediction, Sweep, SweepAxis, SweepSeeds};
 pub use sweep_assertions::{
     SweepAssertion, SweepAssertionKind, SweepMetric, evaluate_expression, evaluate_threshold,
 };
 pub use triggers::{TriggerEvent, TriggerSpec};
+pub use workload::{RequestInterval, RequestSchedule, WorkloadEntry};
 
 #[cfg(test)]
 pub(crate) mod tests;

@@ -1,5 +1,10 @@
 //! Node sets: `3`, `[1, 4]`, `0..=3`, `All`, `First(k)`, `Random(count: 2)`.
 
+use std::collections::BTreeSet;
+
+use kernel::id::NodeId;
+use kernel::random::{Draws, Probability};
+
 use crate::syntax::context::Context;
 use crate::syntax::diagnostic::{Code, Diagnostic};
 use crate::syntax::expr::Value;
@@ -13,9 +18,6 @@ use crate::syntax::resolved::RonValue;
 use crate::syntax::scalars::{integer, probability, text, to_unquoted_ron};
 use crate::syntax::source_span::SourceSpan;
 use crate::syntax::vocabulary::{NOTHING, Vocabulary};
-use sim_core::kernel::id::NodeId;
-use sim_core::kernel::random::{Draws, Probability};
-use std::collections::BTreeSet;
 
 /// Maximum number of nodes in a cluster.
 pub const NODES_MAX: u64 = 10_000_000;
@@ -595,7 +597,7 @@ pub(super) fn resolve_name(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use sim_core::kernel::random::{DrawKey, Purpose};
+    use kernel::random::{DrawKey, Purpose};
 
     #[test]
     fn samples_are_sorted_distinct_and_skip_excluded_nodes() {

@@ -3,8 +3,8 @@
 mod overrides;
 mod variants;
 
-use super::declare;
 use super::entry::RegistryEntry;
+use super::scenario;
 use super::scenario::Scenario;
 use crate::syntax::context::Context;
 use crate::syntax::diagnostic::{Code, Diagnostic, Severity};
@@ -128,7 +128,7 @@ pub fn describe(registry: &[RegistryEntry]) -> Vec<FieldDoc> {
     let cx = Context::new(&sources, source, true);
     let mut fields =
         Fields::open_top_level(&cx, Node::default(), sources.full_span(source), STRUCT_NAME);
-    declare::parse_scenario(&mut fields, None, &[], registry);
+    scenario::parse_scenario(&mut fields, None, &[], registry);
     cx.docs
         .map(std::cell::RefCell::into_inner)
         .unwrap_or_default()
@@ -295,7 +295,7 @@ fn read_scenario<'s>(
         node.apply(RelativeOverride { path, raw: *value });
     }
     let mut fields = Fields::open_top_level(cx, node, raw.span, STRUCT_NAME);
-    let parsed = declare::parse_scenario(
+    let parsed = scenario::parse_scenario(
         &mut fields,
         selected_variant.map(|(name, _)| name),
         &extra_assertions,

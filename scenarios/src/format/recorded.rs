@@ -10,6 +10,10 @@
 use std::fmt;
 use std::sync::Arc;
 
+use engine::sim::{LinkSample, LinkTrace, LinkTraceError};
+use kernel::random::Probability;
+use kernel::time::SimDuration;
+
 use super::columns::{CAPACITY, ColumnKind, DELAY, LOSS, TIME, column_kind, split_words};
 use crate::overlay::is_round_trip;
 use crate::syntax::amount::{Amount, Dimension};
@@ -18,9 +22,6 @@ use crate::syntax::fields::Fields;
 use crate::syntax::file_form::LoadedFile;
 use crate::syntax::message_text::{join_names, sanitize_input};
 use crate::syntax::rate::Rate;
-use sim_core::kernel::random::Probability;
-use sim_core::kernel::time::SimDuration;
-use sim_core::sim::{LinkSample, LinkTrace, LinkTraceError};
 
 /// Recorded network conditions, and the file that they came from.
 #[derive(Clone, PartialEq, Eq)]

@@ -1,9 +1,10 @@
 //! References to individual messages and timers, for scenarios that script deliveries, delays and timeouts.
 
-use derive_more::Display;
-use sim_core::kernel::time::SimDuration;
 use std::fmt;
 use std::str::FromStr;
+
+use derive_more::Display;
+use kernel::time::SimDuration;
 
 /// A reference to one message. For example, `0->2 Vote #1` is the first `Vote` from node 0 to node 2. The reference
 /// stays valid when messages of other kinds or on other channels are added or removed.

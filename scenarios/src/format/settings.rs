@@ -3,15 +3,13 @@
 use std::str::FromStr;
 use std::sync::{Mutex, PoisonError};
 
-use sim_core::kernel::id::NodeId;
-use sim_core::kernel::random::Probability;
-use sim_core::kernel::settings::metadata::{Choices, Kind, Parameter, ParameterType, Value};
-use sim_core::kernel::settings::{
-    ErrorKind, Location, Named, Reader, SettingError, Span, SpannedText,
-};
-use sim_core::kernel::text::Text;
+use kernel::id::NodeId;
+use kernel::random::Probability;
+use kernel::settings::metadata::{Choices, Kind, Parameter, ParameterType, Value};
+use kernel::settings::{ErrorKind, Location, Named, Reader, SettingError, Span, SpannedText};
+use kernel::text::Text;
 
-use super::declare_delay::delay_distribution;
+use super::delay::delay_distribution;
 use super::nodes::{NodeSet, node, nodes};
 use crate::syntax::diagnostic::{Code, Diagnostic};
 use crate::syntax::fields::{FieldContext, FieldType, Fields};

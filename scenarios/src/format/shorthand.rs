@@ -1,11 +1,12 @@
 //! Parses the top-level fields that protocols declare as a shorthand for `protocol` and `nodes`.
 
+use kernel::protocol_spec::Shorthand;
+
 use super::entry::{ConfiguredProtocol, RegistryEntry};
 use super::nodes::NODES_MAX;
 use crate::syntax::context::ClusterSize;
 use crate::syntax::diagnostic::{Code, Diagnostic};
 use crate::syntax::fields::{FieldType, Fields};
-use sim_core::kernel::protocol_spec::Shorthand;
 
 /// Declares all shorthands. Returns the one that is present, if any, and the protocol that it configures.
 pub(super) fn parse_shorthand(

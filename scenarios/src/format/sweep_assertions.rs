@@ -8,12 +8,14 @@
 //! `p1` to `p99` and `p999` aggregate the runs of one point, and the assertion is checked at every point. Any assertion
 //! may end with `where EXPR`, a condition on the parameters of the point.
 
+use std::ops::Range;
+
+use kernel::time::SimDuration;
+
 use super::expect::{Comparison, Statistic, parse_statistic};
 use crate::metrics::{canonical_name, split_label};
 use crate::syntax::expr::{self, ExprError, Lookup, Value};
 use crate::syntax::lexer::{Token, is_identifier, mask_label, tokenize};
-use sim_core::kernel::time::SimDuration;
-use std::ops::Range;
 
 /// One assertion in `sweep.expect`.
 #[derive(Clone, Debug, PartialEq)]

@@ -1,9 +1,18 @@
 //! Fault triggers, as specified in a scenario.
 
-use crate::syntax::resolved::RonValue;
-use crate::syntax::scalars::{to_quoted_ron, to_unquoted_ron};
-use sim_core::kernel::time::SimDuration;
 use std::fmt;
+
+use engine::sim::FaultDuration;
+use kernel::time::SimDuration;
+
+use super::faults::{FaultEnd, FaultInfo, FaultStart};
+use crate::syntax::choices::{OptionParser, options};
+use crate::syntax::diagnostic::{Code, Diagnostic};
+use crate::syntax::fields::Fields;
+use crate::syntax::forms::structure;
+use crate::syntax::message_text::{closest_match, sanitize_input};
+use crate::syntax::resolved::RonValue;
+use crate::syntax::scalars::{integer, positive_time, text, time, to_quoted_ron, to_unquoted_ron};
 
 /// The condition that activates a fault.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -88,4 +97,298 @@ impl fmt::Display for TriggerSpec {
         let plural = if *count == 1 { "" } else { "s" };
         write!(f, "after {count} {noun}{plural}")
     }
+}
+
+options! {
+    TRIGGER_EVENTS: OptionParser<TriggerEvent> = {
+        noun: "condition",
+        example_template: "faults: [Crash(node: 0, when: ..)]",
+    }
+    /// After the node has sent a given number of messages to other nodes
+    "AfterSends(2)" => |f| {
+        let doc = "Number of messages sent, counting each receiver separately";
+        TriggerEvent::AfterSends(f.field("copies", integer(0..=u64::MAX), doc))
+    },
+    /// After the node has received a given number of messages from other nodes
+    "AfterReceipts(3)" => |f| {
+        let doc = "Number of messages received";
+        TriggerEvent::AfterReceipts(f.field("copies", integer(0..=u64::MAX), doc))
+    },
+    /// After the node has received a given number of messages of one kind
+    "AfterRecv(\"Data\", 2)" => |f| TriggerEvent::AfterRecv {
+        kind: f.field("kind", text(), "Message kind to count"),
+        count: parse_count(f),
+    },
+    /// After the node has performed a given number of disk writes
+    "AfterWrites(1)" => |f| {
+        let doc = "Number of disk writes";
+        TriggerEvent::AfterWrites(f.field("writes", integer(0..=u64::MAX), doc))
+    },
+    /// After a given number of the node's effects have been executed
+    "AfterEffects(4)" => |f| {
+        let doc = "Number of effects of any kind";
+        TriggerEvent::AfterEffects(f.field("effects", integer(0..=u64::MAX), doc))
+    },
+    /// After the node has emitted a mark a given number of times
+    "Mark(\"delivered_via_relay\")" => |f| TriggerEvent::Mark {
+        name: f.field("name", text(), "Name of a mark that the protocol emits"),
+        count: parse_count(f),
+    },
+}
+
+fn parse_count(f: &mut Fields<'_>) -> u64 {
+    f.field(
+        "count",
+        integer(1..=u64::MAX).or(1),
+        "Number of occurrences",
+    )
+}
+
+/// The trigger events that are allowed for faults that start on all nodes simultaneously.
+const CLUSTER_WIDE_EVENTS: [&str; 2] = ["AfterRecv", "Mark"];
+
+/// Parses the trigger of a fault. `marks` lists the protocol's marks. It is `None` if the protocol is unknown.
+pub(super) fn parse_trigger(
+    f: &mut Fields<'_>,
+    info: &FaultInfo,
+    marks: Option<&[&'static str]>,
+) -> Option<TriggerSpec> {
+    if info.start == FaultStart::AtStart {
+        return None;
+    }
+    let simultaneous = info.start == FaultStart::Simultaneous;
+    let at = f.optional("at", time(), "Time since the start of the run");
+    let doc = if simultaneous {
+        "Random time in this range, sampled once"
+    } else {
+        "Random time in this range, sampled for each node"
+    };
+    let between = f.optional("between", structure(parse_time_range), doc);
+    let mut events = TRIGGER_EVENTS.form_with(|f| {
+        if simultaneous && !CLUSTER_WIDE_EVENTS.contains(&f.name()) {
+            let name = f.name();
+            let title = format!(
+                "`{name}` counts the events of one node, but this fault requires a cluster-wide trigger"
+            );
+            let diagnostic = Diagnostic::error(Code::S102, f.span(), title).label("per-node trigger");
+            f.report(diagnostic.note("use `AfterRecv` or `Mark`, which can observe all nodes"));
+        }
+        parse_event(f, marks)
+    });
+    if info.start == FaultStart::AtTime {
+        require_exactly_one(f, &["at", "between"]);
+        return at.map(TriggerSpec::At).or(between);
+    }
+    let mut doc = "Event that triggers the fault, tracked separately for each node";
+    if simultaneous && f.is_describing() {
+        events = events.only(&CLUSTER_WIDE_EVENTS);
+        doc = "Event on any node that triggers the fault";
+    }
+    let when = f.optional("when", events, doc);
+    let names = ["at", "between", "when"];
+    if info.start != FaultStart::OptionalTrigger || names.iter().any(|name| f.has(name)) {
+        require_exactly_one(f, &names);
+    }
+    at.map(TriggerSpec::At)
+        .or(between)
+        .or(when.map(TriggerSpec::When))
+}
+
+/// Reports an error unless exactly one of the fields in `names` is present.
+fn require_exactly_one(f: &mut Fields<'_>, names: &[&str]) {
+    if f.is_describing() {
+        return;
+    }
+    let present_fields: Vec<&str> = names.iter().copied().filter(|name| f.has(name)).collect();
+    match present_fields.as_slice() {
+        [_] => {}
+        [] => {
+            let title = format!("`{}` requires a trigger", f.name());
+            let diagnostic =
+                Diagnostic::error(Code::S103, f.span_of("at"), title).label("missing start time");
+            let names: Vec<String> = names.iter().map(|name| format!("`{name}`")).collect();
+            f.report(diagnostic.help(format!("add one of {}", names.join(", ")), Vec::new()));
+        }
+        [first, second, ..] => {
+            report_conflict(f, first, second, "a fault can have only one trigger")
+        }
+    }
+}
+
+fn report_conflict(f: &mut Fields<'_>, first: &str, second: &str, label: &str) {
+    let title = format!("`{first}` and `{second}` are mutually exclusive");
+    let diagnostic = Diagnostic::error(Code::S106, f.span_of(second), title).label(label);
+    let other = f.span_of(first);
+    f.report(diagnostic.secondary_label(other, "conflicts with this field"));
+}
+
+/// Parses a time range: the earliest time, followed by the latest.
+fn parse_time_range(f: &mut Fields<'_>) -> TriggerSpec {
+    f.positional();
+    let errors_before = f.cx.diagnostic_count();
+    let from = f.field("from", time(), "Earliest time");
+    let to = f.field("to", time(), "Latest time");
+    if to < from && f.cx.diagnostic_count() == errors_before {
+        let title = "this time range ends before it starts";
+        let diagnostic = Diagnostic::error(Code::S105, f.span(), title);
+        f.report(diagnostic.label("the earlier time must come first"));
+    }
+    TriggerSpec::Between(from, to)
+}
+
+fn parse_event(f: &mut Fields<'_>, marks: Option<&[&'static str]>) -> TriggerEvent {
+    f.positional();
+    let event = TRIGGER_EVENTS.value_of(f.name())(f);
+    if let TriggerEvent::Mark { name, .. } = &event {
+        check_mark_exists(f, name, marks);
+    }
+    event
+}
+
+/// Reports an error if the protocol never emits the mark `name`. `marks` is `None` if the protocol is unknown.
+pub(super) fn check_mark_exists(f: &mut Fields<'_>, name: &str, marks: Option<&[&'static str]>) {
+    if let Some(marks) = marks
+        && !f.is_describing()
+        && !name.is_empty()
+        && !marks.contains(&name)
+    {
+        report_unknown_mark(f, name, marks);
+    }
+}
+
+fn report_unknown_mark(f: &mut Fields<'_>, name: &str, marks: &[&'static str]) {
+    let title = format!("the protocol has no mark `{}`", sanitize_input(name));
+    let mut diagnostic = Diagnostic::error(Code::S130, f.span(), title).label("unknown mark");
+    if let Some(suggestion) = closest_match(name, marks.iter().copied()) {
+        diagnostic = diagnostic.help(format!("did you mean `{suggestion}`?"), Vec::new());
+    }
+    let available = match marks {
+        [] => "none".to_owned(),
+        _ => marks.join(", "),
+    };
+    f.report(diagnostic.note(format!("available marks: {available}")));
+}
+
+/// Parses the fields that end a fault. The second return value is the time at which the fault stops repeating. It is
+/// `None` unless a repeating fault sets `until`.
+pub(super) fn parse_end(
+    f: &mut Fields<'_>,
+    info: &FaultInfo,
+    trigger: Option<&TriggerSpec>,
+) -> (FaultDuration, Option<SimDuration>) {
+    let (name, is_required) = ("until", info.end == FaultEnd::Required);
+    let (doc, duration_doc) = match info.end {
+        FaultEnd::Never => return (FaultDuration::Forever, None),
+        FaultEnd::Restart => (
+            "Restart time, measured from the start of the run",
+            "Downtime before the node restarts",
+        ),
+        FaultEnd::Heal => (
+            "Time at which the partition heals, measured from the start of the run",
+            "Duration of the partition",
+        ),
+        FaultEnd::Required | FaultEnd::Optional => (
+            "End time, measured from the start of the run. With `every`, the time at which the fault stops repeating.",
+            "Duration of the fault",
+        ),
+    };
+    let errors_before = f.cx.diagnostic_count();
+    let until = f.optional(name, time(), doc);
+    let duration = f.optional("for", time(), duration_doc);
+    let is_valid = f.cx.diagnostic_count() == errors_before && !f.is_describing();
+    let repeats = info.end.can_repeat() && f.has("every") && f.has("for");
+    if is_valid && f.has(name) && f.has("for") && !repeats {
+        report_conflict(f, name, "for", "a fault can have only one end");
+    } else if let Some(until) = until.filter(|_| is_valid) {
+        check_ends_after_start(f, name, until, trigger);
+    } else if duration == Some(SimDuration::ZERO) {
+        f.report_zero("for", "the fault would end immediately");
+    } else if is_valid && is_required && duration.is_none() {
+        let title = format!("`{}` requires an end", f.name());
+        let diagnostic = Diagnostic::error(Code::S103, f.span_of(name), title)
+            .label("missing end time or duration");
+        f.report(diagnostic.help(format!("add `{name}` or `for`"), Vec::new()));
+    }
+    match (until, duration) {
+        (last, Some(duration)) if repeats => (FaultDuration::For(duration), last),
+        (Some(until), _) => (FaultDuration::Until(until), None),
+        (None, Some(duration)) => (FaultDuration::For(duration), None),
+        (None, None) => (FaultDuration::Forever, None),
+    }
+}
+
+/// Parses the period of a repeating fault. Partitions use `flap` instead, and repeated crashes must be listed
+/// separately.
+pub(super) fn parse_repeat_period(
+    f: &mut Fields<'_>,
+    info: &FaultInfo,
+    trigger: Option<&TriggerSpec>,
+    end: FaultDuration,
+) -> Option<SimDuration> {
+    if !info.end.can_repeat() {
+        return None;
+    }
+    let doc = "Period at which the fault repeats, until `until` or the end of the run";
+    let every = f.optional("every", positive_time(), doc)?;
+    let (Some(TriggerSpec::At(_)), FaultDuration::For(duration)) = (trigger, end) else {
+        let title = "`every` requires a fixed start time and a duration";
+        let diagnostic = Diagnostic::error(Code::S103, f.span_of("every"), title);
+        f.report(
+            diagnostic
+                .label("cannot repeat this fault")
+                .help("specify `at` and `for`", Vec::new()),
+        );
+        return None;
+    };
+    if duration >= every {
+        let title = format!("this fault lasts {duration} but repeats every {every}");
+        let diagnostic = Diagnostic::error(Code::S105, f.span_of("every"), title);
+        f.report(diagnostic.label("the period must be longer than the duration"));
+        return None;
+    }
+    Some(every)
+}
+
+/// Reports an error if the fault could end before it starts.
+fn check_ends_after_start(
+    f: &mut Fields<'_>,
+    name: &str,
+    until: SimDuration,
+    trigger: Option<&TriggerSpec>,
+) {
+    let (start, field) = match trigger {
+        None => (SimDuration::ZERO, ""),
+        Some(TriggerSpec::At(at)) => (*at, "at"),
+        Some(TriggerSpec::Between(_, latest)) => (*latest, "between"),
+        Some(TriggerSpec::When(_)) => {
+            let title = format!(
+                "`{name}` is an absolute time, but the start time of this fault is unknown"
+            );
+            let diagnostic = Diagnostic::error(Code::S106, f.span_of(name), title)
+                .label("may be before the fault starts")
+                .secondary_label(f.span_of("when"), "triggered by an event");
+            let help = "use a duration instead, such as `for: \"1s\"`";
+            f.report(diagnostic.help(help, Vec::new()));
+            return;
+        }
+    };
+    if until > start {
+        return;
+    }
+    let title = "this fault ends before it starts";
+    let mut diagnostic = Diagnostic::error(Code::S105, f.span_of(name), title);
+    if field.is_empty() {
+        diagnostic = diagnostic.label("the fault is active from the start of the run");
+    } else {
+        let latest = if field == "between" {
+            " at the latest"
+        } else {
+            ""
+        };
+        diagnostic = diagnostic.label("must be after the start").secondary_label(
+            f.span_of(field),
+            format!("the fault starts at {start}{latest}"),
+        );
+    }
+    f.report(diagnostic);
 }

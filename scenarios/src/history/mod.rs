@@ -8,11 +8,11 @@ mod edn;
 mod models;
 mod operations;
 
-use serde_json::Value;
-use spec::linearizability::SequentialSpec;
-use spec::linearizability::{
+use base::linearizability::SequentialSpec;
+use base::linearizability::{
     IllegalResponse, Operation, Response, STEPS, STEPS_PER_CALL, Verdict, check_within,
 };
+use serde_json::Value;
 
 pub use models::Model;
 use models::{Function, Mutex, Queue, Register, Set};

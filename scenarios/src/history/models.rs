@@ -3,10 +3,10 @@
 use std::collections::{BTreeSet, VecDeque};
 use std::fmt;
 
+use base::linearizability::SequentialSpec;
+use kernel::time::LocalTime;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
-use sim_core::kernel::time::LocalTime;
-use spec::linearizability::SequentialSpec;
 
 /// The data type that the operations of a history act on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -1,7 +1,7 @@
 //! The built-in metrics, which the engine collects in every run.
 
-use sim_core::kernel::property::Windowing;
-use sim_core::sim::MessageCount;
+use engine::sim::MessageCount;
+use kernel::property::Windowing;
 
 use super::{MetricValue, Metrics};
 use crate::format::MetricUnit;

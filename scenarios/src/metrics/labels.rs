@@ -3,13 +3,13 @@
 use std::collections::BTreeSet;
 use std::sync::{Mutex, PoisonError};
 
-use sim_core::kernel::property::Metric;
+use kernel::property::Metric;
+use kernel::protocol_spec::LabeledValues;
+use kernel::time::SimDuration;
 
 use super::{MetricValue, Metrics};
 use crate::format::{Code, ConfiguredProtocol, Diagnostic, SourceSpan, Statistic, closest_match};
 use crate::syntax::message_text::{join_names_or_none, sanitize_input};
-use sim_core::kernel::protocol_spec::LabeledValues;
-use sim_core::kernel::time::SimDuration;
 
 /// The number of times that a mark was emitted. The label is the name of the mark, as in `count(election)`.
 pub const MARK_COUNT: Metric = Metric::number("count", "number of times that a mark was emitted");

@@ -1,7 +1,7 @@
 //! Deterministic topologies: star, ring, line, tree, grid and hypercube.
 
-use sim_core::kernel::id::NodeId;
-use sim_core::kernel::overlay::Overlay;
+use kernel::id::NodeId;
+use kernel::overlay::Overlay;
 
 use super::{TopologyError, check_link_limit};
 

@@ -1,6 +1,6 @@
 //! Errors from building an overlay.
 
-use sim_core::kernel::id::NodeId;
+use kernel::id::NodeId;
 
 use super::LINKS_MAX;
 

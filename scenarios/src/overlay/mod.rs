@@ -30,11 +30,11 @@ mod stats;
 mod tests;
 
 use derive_more::Display;
+use kernel::id::NodeId;
+pub use kernel::overlay::Overlay;
+use kernel::random::{DrawKey, Probability, Purpose};
+use kernel::time::SimDuration;
 use petgraph::graph::{NodeIndex, UnGraph};
-use sim_core::kernel::id::NodeId;
-pub use sim_core::kernel::overlay::Overlay;
-use sim_core::kernel::random::{DrawKey, Probability, Purpose};
-use sim_core::kernel::time::SimDuration;
 
 pub use error::TopologyError;
 pub use file::{GraphFile, Weight, read as read_file};

@@ -4,11 +4,11 @@
 //! change the draws of existing nodes, so a larger Erdős–Rényi or scale-free graph contains the smaller one with the
 //! same seed. All logarithms use the kernel's deterministic `ln`.
 
+use kernel::id::NodeId;
+use kernel::overlay::Overlay;
+use kernel::random::{DrawKey, Draws, Probability, detmath};
 use petgraph::algo::connected_components;
 use petgraph::graph::{NodeIndex, UnGraph};
-use sim_core::kernel::id::NodeId;
-use sim_core::kernel::overlay::Overlay;
-use sim_core::kernel::random::{DrawKey, Draws, Probability, detmath};
 
 use super::{TopologyError, check_link_limit, empty_graph, from_petgraph};
 

@@ -2,9 +2,9 @@
 
 use std::fmt;
 
+use kernel::id::NodeId;
+use kernel::overlay::Overlay;
 use petgraph::algo::connected_components;
-use sim_core::kernel::id::NodeId;
-use sim_core::kernel::overlay::Overlay;
 
 use super::to_petgraph;
 

@@ -1,8 +1,8 @@
 //! Tests for overlays: textbook values, structural properties, file parsing and golden digests.
 
+use kernel::canonical::StableHasher;
 use petgraph::algo::dijkstra;
 use petgraph::graph::NodeIndex;
-use sim_core::kernel::canonical::StableHasher;
 
 use super::*;
 

@@ -3,14 +3,12 @@
 use std::any::Any;
 use std::fmt;
 
-use sim_core::kernel::port::Req;
-use sim_core::kernel::port_spec::PortSpec;
-use sim_core::kernel::protocol_spec::{
-    FaultAssumptions, Hosting, Instrumentation, ProtocolSpec, Roles,
-};
-use sim_core::kernel::settings::metadata::{Kind, ParameterType, Value};
-use sim_core::kernel::settings::{Reader, Variation};
-use sim_core::sim::AnyEngine;
+use engine::sim::AnyEngine;
+use kernel::port::Req;
+use kernel::port_spec::PortSpec;
+use kernel::protocol_spec::{FaultAssumptions, Hosting, Instrumentation, ProtocolSpec, Roles};
+use kernel::settings::metadata::{Kind, ParameterType, Value};
+use kernel::settings::{Reader, Variation};
 
 use super::RegistryEntry;
 use crate::engine_builder::{Experiment, assemble_engine};

@@ -1,18 +1,18 @@
 //! The description of a protocol, before a scenario configures it.
 
+use base::link::{AnyFrame, Hop};
+use engine::sim::PropertyVerdict;
+use kernel::id::NodeId;
+use kernel::invariant::Invariant;
+use kernel::message_kinds::message_kinds;
+use kernel::port_spec::{PortSpec, ViolatedBound};
+use kernel::property::{Metric, PropertyInfo, RunEnd};
+use kernel::protocol::Protocol;
+use kernel::protocol_spec::ProtocolInfo;
+use kernel::settings::metadata::{Choices, Kind, ParameterType};
+use kernel::settings::{MarkInfo, Reader};
+use kernel::wire;
 use serde::Deserialize;
-use sim_core::kernel::id::NodeId;
-use sim_core::kernel::invariant::Invariant;
-use sim_core::kernel::message_kinds::message_kinds;
-use sim_core::kernel::port_spec::{PortSpec, ViolatedBound};
-use sim_core::kernel::property::{Metric, PropertyInfo, RunEnd};
-use sim_core::kernel::protocol::Protocol;
-use sim_core::kernel::protocol_spec::ProtocolInfo;
-use sim_core::kernel::settings::metadata::{Choices, Kind, ParameterType};
-use sim_core::kernel::settings::{MarkInfo, Reader};
-use sim_core::kernel::wire;
-use sim_core::sim::PropertyVerdict;
-use spec::link::{AnyFrame, Hop};
 
 use super::ConfiguredProtocol;
 use crate::engine_builder::{AnyExplainer, MonitorConfig, RecordedObservation, property_specs};

@@ -3,8 +3,8 @@
 mod configured;
 mod entry;
 
-use sim_core::kernel::port_spec::PortSpec;
-use sim_core::kernel::property::Metric;
+use kernel::port_spec::PortSpec;
+use kernel::property::Metric;
 
 use crate::format::MetricInfo;
 use crate::library::LibraryFile;

@@ -1,8 +1,8 @@
 //! Evaluates the assertions of a scenario and derives the verdict of the run.
 
-use sim_core::kernel::property::{self, Moment, Violation};
-use sim_core::kernel::time::{SimDuration, SimTime};
-use sim_core::sim::{FaultRepair, SimOutcome, StopReason};
+use engine::sim::{FaultRepair, SimOutcome, StopReason};
+use kernel::property::{self, Moment, Violation};
+use kernel::time::{SimDuration, SimTime};
 
 use super::breakdown;
 use super::cluster::property_assertions;
@@ -443,7 +443,7 @@ fn check_property(
     kind: &'static str,
     name: &str,
     outcome: &SimOutcome,
-    verdict: Option<&sim_core::sim::PropertyVerdict>,
+    verdict: Option<&engine::sim::PropertyVerdict>,
 ) -> AssertionResult {
     let mut result = empty_result(assertion, kind, name);
     if let Some(info) = scenario.protocol.entry.property(name) {
@@ -548,7 +548,7 @@ fn check_sometimes(
     assertion: &Assertion,
     goal: &str,
     outcome: &SimOutcome,
-    verdict: Option<&sim_core::sim::PropertyVerdict>,
+    verdict: Option<&engine::sim::PropertyVerdict>,
 ) -> AssertionResult {
     let mut result = empty_result(assertion, "sometimes", goal);
     let expected = |other: &&Assertion| {

@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use sim_core::kernel::id::NodeId;
+use kernel::id::NodeId;
 
 use super::ExplanationStep;
 use crate::metrics::{MetricValue, Metrics};

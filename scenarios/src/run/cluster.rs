@@ -3,17 +3,16 @@
 use std::collections::BTreeSet;
 use std::rc::Rc;
 
-use sim_core::kernel::property::{Metric, MetricKind};
-use sim_core::kernel::time::SimDuration;
-use sim_core::sim::AnyEngine;
-use sim_core::trace::{Recorder, TraceSink};
-use spec::link::{
+use base::link::{
     CongestionControl, DEFAULT_MAX_BACKLOG, Keyring, LinkConfig, RetransmissionConfig,
     RetransmitUntil, Rto, StubbornConfig, Ttl,
 };
+use engine::sim::AnyEngine;
+use engine::trace::{Recorder, TraceSink};
+use kernel::property::{Metric, MetricKind};
+use kernel::time::SimDuration;
 
 use super::plan::{self, LatencyMode, PlannedFaults};
-
 use crate::confidentiality;
 use crate::engine_builder::{Experiment, Keys, Links, MonitorConfig, RequestedProperty};
 use crate::format::{

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use sim_core::kernel::property;
-use sim_core::sim::SimOutcome;
+use engine::sim::SimOutcome;
+use kernel::property;
 
 use super::assertions::{AssertionResult, ExplanationStep};
 use super::plan::LatencyMode;

@@ -2,11 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use sim_core::kernel::id::NodeId;
-use sim_core::kernel::property::{Disruptions, Moment, RunEnd};
-use sim_core::kernel::time::{SimDuration, SimTime};
-use sim_core::sim::{Counters, FaultCount, FaultRepair, MarkCount, SimOutcome, StopReason};
-use sim_core::trace::{StringId, Trace, TraceEvent, TraceEventKind};
+use engine::sim::{Counters, FaultCount, FaultRepair, MarkCount, SimOutcome, StopReason};
+use engine::trace::{StringId, Trace, TraceEvent, TraceEventKind};
+use kernel::id::NodeId;
+use kernel::property::{Disruptions, Moment, RunEnd};
+use kernel::time::{SimDuration, SimTime};
 
 use super::cluster::checks_and_metrics;
 use crate::engine_builder::{EncodedObservation, MonitorConfig, RecordedObservation};

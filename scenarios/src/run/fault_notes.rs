@@ -1,7 +1,7 @@
 //! Warnings about the faults of a run: faults that never fired, and faults outside the protocol's fault model.
 
-use sim_core::kernel::protocol_spec::{FaultFamily, FaultModel};
-use sim_core::sim::{FaultDuration, SimOutcome};
+use engine::sim::{FaultDuration, SimOutcome};
+use kernel::protocol_spec::{FaultFamily, FaultModel};
 
 use super::{FaultReport, format_instant};
 use crate::format::{BehaviorSpec, DiskAfterCrash, FaultKind, FaultSpec, Scenario, TriggerSpec};

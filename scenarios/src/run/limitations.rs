@@ -1,7 +1,7 @@
 //! Finds the features of a scenario that a real-time run does not support.
 
-use sim_core::kernel::property::MetricKind;
-use sim_core::sim::{Action, Fault, Trigger};
+use engine::sim::{Action, Fault, Trigger};
+use kernel::property::MetricKind;
 
 use super::plan;
 use crate::format::{Assertion, AssertionKind, Scenario};

@@ -1,9 +1,9 @@
 //! Lets a port explain the violated bounds on its metrics. The run is repeated without a trace, so its length does
 //! not matter.
 
-use sim_core::kernel::id::NodeId;
-use sim_core::kernel::port_spec::ViolatedBound;
-use sim_core::kernel::time::SimTime;
+use kernel::id::NodeId;
+use kernel::port_spec::ViolatedBound;
+use kernel::time::SimTime;
 
 use super::cluster::{build_cluster, keys_from_seed};
 use super::plan::LatencyMode;

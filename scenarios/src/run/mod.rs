@@ -24,13 +24,13 @@ mod uncertainty;
 use std::collections::BTreeMap;
 use std::ops::DerefMut;
 
-use sim_core::kernel::id::NodeId;
-use sim_core::kernel::property::{Moment, RunEnd};
-pub use sim_core::kernel::time::format_instant;
-use sim_core::sim::{
+use engine::sim::{
     AnyEngine, CurrentActivity, InstanceConfig, MarkCount, Setup, SimOutcome, StopReason,
 };
-use sim_core::trace::{Trace, TraceEvent, TraceSink, text};
+use engine::trace::{Trace, TraceEvent, TraceSink, text};
+use kernel::id::NodeId;
+use kernel::property::{Moment, RunEnd};
+pub use kernel::time::format_instant;
 
 use crate::engine_builder::Experiment;
 use crate::format::{FaultTolerance, Scenario, SourceSpan, TraceLevel as Level};

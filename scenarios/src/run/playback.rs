@@ -6,10 +6,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
-use sim_core::kernel::id::NodeId;
-use sim_core::kernel::property;
-use sim_core::sim::PropertyVerdict;
-use sim_core::trace::Trace;
+use engine::sim::PropertyVerdict;
+use engine::trace::Trace;
+use kernel::id::NodeId;
+use kernel::property;
 
 use super::cluster::property_assertions;
 use super::plan::LatencyMode;

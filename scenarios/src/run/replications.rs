@@ -4,10 +4,10 @@ use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-use sim_core::kernel::id::NodeId;
-use sim_core::sim::AnyEngine;
-use spec::byzantine::ByzantineBehavior;
-use spec::link::Keyring;
+use base::byzantine::ByzantineBehavior;
+use base::link::Keyring;
+use engine::sim::AnyEngine;
+use kernel::id::NodeId;
 
 use super::cluster::{build_cluster, may_duplicate};
 use super::plan::LatencyMode;

@@ -7,14 +7,14 @@ use std::panic::{AssertUnwindSafe, Location, PanicHookInfo, catch_unwind, resume
 use std::sync::Mutex;
 use std::thread;
 
-use sim_core::kernel::interposer::SystemInputs;
-use sim_core::kernel::property::{CheckResult, Moment};
-use sim_core::kernel::protocol_spec::RealTimeExceeded;
-use sim_core::kernel::time::SimDuration;
-use sim_core::sim::{
+use engine::sim::{
     AnyEngine, Bounds, CurrentActivity, Exploration, ExplorationProgress, ExploreError, Setup,
     SimOutcome,
 };
+use kernel::interposer::SystemInputs;
+use kernel::property::{CheckResult, Moment};
+use kernel::protocol_spec::RealTimeExceeded;
+use kernel::time::SimDuration;
 
 use super::ExplanationStep;
 use super::cluster::{

@@ -5,8 +5,8 @@
 //! the interval starts short and doubles whenever there are too many snapshots. This limits a run of any length to a
 //! few hundred snapshots.
 
-use sim_core::kernel::time::{SimDuration, SimTime};
-use sim_core::sim::{AnyEngine, MetricsSnapshot};
+use engine::sim::{AnyEngine, MetricsSnapshot};
+use kernel::time::{SimDuration, SimTime};
 
 use crate::format::{AssertionKind, Scenario, TimeWindow};
 use crate::metrics::{MEMORY, Metrics};
@@ -133,7 +133,7 @@ impl MetricSampler {
     }
 }
 
-type Gauges = Vec<(&'static str, sim_core::sim::GaugeStats)>;
+type Gauges = Vec<(&'static str, engine::sim::GaugeStats)>;
 
 /// Merges the gauge statistics of the preceding window into those of the following window.
 fn merge_gauges(gauges: &mut Gauges, before: Gauges) {

@@ -1,8 +1,8 @@
 //! Finds the results of a distributed run that are uncertain because of clock offsets or an interruption.
 
-use sim_core::kernel::property::CheckResult;
-use sim_core::kernel::time::{SimDuration, SimTime};
-use sim_core::sim::{SimOutcome, StopReason};
+use engine::sim::{SimOutcome, StopReason};
+use kernel::property::CheckResult;
+use kernel::time::{SimDuration, SimTime};
 
 use super::assertions::{self, AssertionResult, AssertionStatus};
 use super::cluster::{checks_and_metrics, property_assertions};

@@ -4,10 +4,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
 
-use sim_core::kernel::protocol::TICK;
-use sim_core::kernel::time::SimDuration;
-use sim_core::sim::MessageScript;
-use sim_core::trace::{TraceEvent, TraceEventKind, TraceSink};
+use engine::sim::MessageScript;
+use engine::trace::{TraceEvent, TraceEventKind, TraceSink};
+use kernel::protocol::TICK;
+use kernel::time::SimDuration;
 
 /// Maximum number of timer kinds, and of message kinds, to track.
 const KINDS_MAX: usize = 64;

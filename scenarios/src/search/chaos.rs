@@ -2,13 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use crate::format::LinkGuarantee;
-use sim_core::kernel::message_kinds::message_kinds;
-use sim_core::kernel::protocol_spec::FaultModel;
-use sim_core::kernel::time::SimDuration;
-use spec::link::tcp::Segment;
+use base::link::tcp::Segment;
+use kernel::message_kinds::message_kinds;
+use kernel::protocol_spec::FaultModel;
+use kernel::time::SimDuration;
 
 use super::baseline::Baseline;
+use crate::format::LinkGuarantee;
 use crate::format::{
     AssertionKind, ChaosSettings, FaultFamily, FaultTolerance, LinkSpec, Scenario,
 };

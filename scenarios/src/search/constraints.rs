@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use sim_core::kernel::time::SimDuration;
+use kernel::time::SimDuration;
 
 use super::failure::Failure;
 use crate::format::{FaultFamily, Scenario, Timing};

@@ -2,12 +2,12 @@
 
 use std::ops::ControlFlow;
 
-use sim_core::kernel::property::Quiescence;
-use sim_core::kernel::time::SimDuration;
-use sim_core::sim::{
+use engine::sim::{
     Bounds, Counterexample, Evidence, Exploration, ExplorationEnd, ExplorationProgress,
     ExploreError, FaultDuration, PropertyCoverage, Violated,
 };
+use kernel::property::Quiescence;
+use kernel::time::SimDuration;
 
 use super::ScenarioLoader;
 use super::failure::Failure;

@@ -8,9 +8,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use sim_core::kernel::id::NodeId;
-use sim_core::kernel::time::SimDuration;
-use sim_core::trace::{Trace, TraceEvent, TraceEventKind};
+use engine::trace::{Trace, TraceEvent, TraceEventKind};
+use kernel::id::NodeId;
+use kernel::time::SimDuration;
 
 use super::generate::crash;
 use super::requests::{expand_workload, redirect_request};

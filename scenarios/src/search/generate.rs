@@ -1,7 +1,7 @@
 //! Generates the random faults of a run: either a few faults from a random subset of the families, or a fault storm.
 
-use sim_core::kernel::id::NodeId;
-use sim_core::kernel::time::SimDuration;
+use kernel::id::NodeId;
+use kernel::time::SimDuration;
 
 use super::chaos::Chaos;
 use super::perturbation::{LinkLatency, Perturbation};

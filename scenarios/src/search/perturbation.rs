@@ -1,12 +1,13 @@
 //! The faults that a search injects into one run.
 
+use kernel::time::SimDuration;
+
 use crate::format::{
     ChannelChanges, ChannelOverride, Delay, DelayedMessage, FaultDefinition, FaultKind, FaultSpec,
     FaultValue, NodeSet, Probability, Scenario, Timing,
 };
 use crate::syntax::resolved::RonValue;
 use crate::syntax::scalars::{to_quoted_ron, to_unquoted_ron};
-use sim_core::kernel::time::SimDuration;
 
 /// The changes that one run of a search makes to the base scenario.
 #[derive(Debug, Default)]

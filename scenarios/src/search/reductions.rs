@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 
-use sim_core::kernel::time::SimDuration;
+use kernel::time::SimDuration;
 
 use super::failure::Failure;
 use crate::format::{MessageSelector, ScriptedDelivery, ScriptedTimer, is_fault_end_field};

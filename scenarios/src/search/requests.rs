@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use sim_core::kernel::time::SimDuration;
-use sim_core::trace::{Trace, TraceEventKind};
+use engine::trace::{Trace, TraceEventKind};
+use kernel::time::SimDuration;
 
 use crate::format::{RequestInterval, RequestSchedule, Scenario, ScriptedDelivery, WorkloadEntry};
 use crate::syntax::resolved::RonValue;

@@ -3,7 +3,7 @@
 //! In a long run, every message may depend on all earlier ones. Nothing can then be removed, even though a short
 //! failing run exists. Scott et al. (2016) explore alternative schedules for the same reason.
 
-use sim_core::kernel::time::SimDuration;
+use kernel::time::SimDuration;
 
 use super::shrink::Shrinker;
 use crate::format::{LinkLayerSpec, LinkSpec, TriggerSpec};

@@ -1,6 +1,6 @@
 //! The random number generator of a search.
 
-use sim_core::kernel::random::{DrawKey, Draws, Probability, Purpose};
+use kernel::random::{DrawKey, Draws, Probability, Purpose};
 
 /// A sequential random number generator built on keyed draws.
 #[derive(Clone, Copy, Debug)]

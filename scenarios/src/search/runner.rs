@@ -2,8 +2,8 @@
 
 use std::ops::ControlFlow;
 
-use sim_core::kernel::time::SimTime;
-use sim_core::sim::StopReason;
+use engine::sim::StopReason;
+use kernel::time::SimTime;
 
 use super::ScenarioLoader;
 use super::chaos::Chaos;

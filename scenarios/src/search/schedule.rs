@@ -6,11 +6,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use sim_core::kernel::id::NodeId;
-use sim_core::kernel::protocol::TICK;
-use sim_core::kernel::time::SimDuration;
-use sim_core::sim::MessageScript;
-use sim_core::trace::{Trace, TraceEventKind};
+use engine::sim::MessageScript;
+use engine::trace::{Trace, TraceEventKind};
+use kernel::id::NodeId;
+use kernel::protocol::TICK;
+use kernel::time::SimDuration;
 
 use crate::format::{MessageSelector, ScriptedDelivery, ScriptedTimer};
 

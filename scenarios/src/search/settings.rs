@@ -1,7 +1,7 @@
 //! Random protocol settings and workload operations, for `check --vary-settings`.
 
-use sim_core::kernel::id::NodeId;
-use sim_core::kernel::time::SimDuration;
+use kernel::id::NodeId;
+use kernel::time::SimDuration;
 
 use super::ScenarioLoader;
 use super::generate::round_duration;

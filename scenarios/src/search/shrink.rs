@@ -8,11 +8,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
 use std::path::Path;
 
-use sim_core::kernel::canonical::StableHasher;
-use sim_core::kernel::property::Moment;
-use sim_core::kernel::time::SimDuration;
-use sim_core::sim::StopReason;
-use sim_core::trace::TraceEventKind;
+use engine::sim::StopReason;
+use engine::trace::TraceEventKind;
+use kernel::canonical::StableHasher;
+use kernel::property::Moment;
+use kernel::time::SimDuration;
 
 use super::ScenarioLoader;
 use super::constraints::Constraints;

@@ -2,16 +2,16 @@
 
 use std::collections::BTreeMap;
 
+use engine::sim::StopReason;
+use engine::trace::{MODEL_VERSION, format_fingerprint};
+use kernel::histogram::Histogram;
+use kernel::id::NodeId;
+use kernel::property::Violation;
 use serde_json::{Map, Value, json};
 
 use crate::format::{Scenario, Sources};
 use crate::metrics::{MetricValue, statistics};
 use crate::run::{AssertionResult, ExplanationStep, Run};
-use sim_core::kernel::histogram::Histogram;
-use sim_core::kernel::id::NodeId;
-use sim_core::kernel::property::Violation;
-use sim_core::sim::StopReason;
-use sim_core::trace::{MODEL_VERSION, format_fingerprint};
 
 /// The name and version of the schema.
 pub const SCHEMA: &str = "stormglass.run/1";

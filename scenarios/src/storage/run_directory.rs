@@ -19,9 +19,9 @@ use std::io::{self, BufReader, Write};
 use std::path::{MAIN_SEPARATOR, Path, PathBuf};
 use std::process;
 
+use engine::trace::{MODEL_VERSION, Trace, TraceSink};
+use kernel::canonical::StableHasher;
 use same_file::Handle;
-use sim_core::kernel::canonical::StableHasher;
-use sim_core::trace::{MODEL_VERSION, Trace, TraceSink};
 
 use crate::format::Scenario;
 use crate::metrics::MetricValue;

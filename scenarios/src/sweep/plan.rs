@@ -5,8 +5,8 @@ mod description;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use sim_core::kernel::canonical::StableHasher;
-use sim_core::trace::MODEL_VERSION;
+use engine::trace::MODEL_VERSION;
+use kernel::canonical::StableHasher;
 
 use super::columns::metric_columns;
 use super::theory;

@@ -4,6 +4,7 @@ use std::borrow::Cow;
 use std::fmt;
 use std::sync::Arc;
 
+use engine::sim::{Counters, StopReason};
 use serde::de::{Deserializer, MapAccess, Visitor};
 use serde_json::value::RawValue;
 
@@ -14,7 +15,6 @@ use crate::format::{MetricUnit, Scenario};
 use crate::metrics::{GAUGE_STATISTICS, MetricValue, gauge_statistic, statistics};
 use crate::run::{AssertionResult, AssertionStatus, Run, Verdict};
 use crate::storage::json;
-use sim_core::sim::{Counters, StopReason};
 
 /// Columns that precede the parameters.
 pub(super) const LEADING_COLUMNS: [&str; 6] =

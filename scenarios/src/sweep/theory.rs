@@ -1,6 +1,7 @@
 //! Theoretical predictions for a sweep point, from the scenario file and from the protocol's documented message
 //! complexity.
 
+use kernel::id::NodeId;
 use serde::{Deserialize, Serialize};
 
 use crate::format::{
@@ -10,7 +11,6 @@ use crate::format::{
 };
 use crate::metrics::MESSAGES_PER_REQUEST;
 use crate::overlay::TopologySpec;
-use sim_core::kernel::id::NodeId;
 
 /// A theoretical prediction for a metric.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -1,9 +1,11 @@
 //! Quantities with units in expressions: `10s / rate`, `2 * timeout`, `spread * 1ms`.
 
+use std::fmt;
+
+use kernel::time::SimDuration;
+
 use super::rate::{RATE_UNITS, Rate};
 use super::units::{BYTE_UNITS, TIME_UNITS, format_size, read_bytes};
-use sim_core::kernel::time::SimDuration;
-use std::fmt;
 
 /// The dimension of an [`Amount`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

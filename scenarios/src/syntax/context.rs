@@ -1,5 +1,9 @@
 //! State shared while parsing one scenario: sources, parameters and collected diagnostics.
 
+use std::cell::{Cell, RefCell};
+use std::ops::Range;
+use std::path::Path;
+
 use super::diagnostic::{Code, Diagnostic};
 use super::expr::{self, ExprError, FUNCTIONS, Lookup, Value};
 use super::lexer::has_operator;
@@ -9,9 +13,6 @@ use super::raw::RawRon;
 use super::source_span::{SourceId, SourceSpan, Sources};
 use super::variation::FreeSetting;
 use super::vocabulary::FieldDoc;
-use std::cell::{Cell, RefCell};
-use std::ops::Range;
-use std::path::Path;
 
 /// Maximum number of diagnostics to keep.
 const DIAGNOSTICS_MAX: usize = 100;

@@ -1,9 +1,10 @@
 //! Structured errors and warnings about a scenario.
 
 pub use super::codes::Code;
+use std::ops::Range;
+
 use super::message_text::{closest_match, renamed};
 use super::source_span::SourceSpan;
-use std::ops::Range;
 
 /// The severity of a diagnostic.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

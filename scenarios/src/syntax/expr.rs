@@ -5,10 +5,12 @@
 
 use super::amount::{Amount, Quantity, all_units, apply_operator, describe_type};
 pub(crate) use super::lexer::{EXACT_INTEGER_MAX, ExprError, INTEGER_LITERAL_MAX};
-use super::lexer::{Token, tokenize};
-use sim_core::kernel::random::detmath;
 use std::fmt;
 use std::ops::Range;
+
+use kernel::random::detmath;
+
+use super::lexer::{Token, tokenize};
 
 /// A value of a parameter or an expression.
 #[derive(Clone, Debug, PartialEq)]

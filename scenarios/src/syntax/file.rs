@@ -4,7 +4,7 @@ use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use sim_core::kernel::canonical::StableHasher;
+use kernel::canonical::StableHasher;
 
 use super::source_span::{Sources, normalize_newlines};
 use super::units::format_size;

@@ -1,10 +1,11 @@
 //! Hints for users who write another language's syntax in a scenario. Each hint shows the RON equivalent.
 
+use std::ops::Range;
+
 use super::diagnostic::{Code, Diagnostic};
 use super::source_span::SourceSpan;
 use super::tokens::{Token, Tokens};
 use super::units::{BYTE_UNITS, TIME_UNITS};
-use std::ops::Range;
 
 /// Returns a diagnostic if the token at which parsing stopped looks like another language's syntax. `before` is the
 /// preceding token.

@@ -1,7 +1,8 @@
 //! The lexer for expressions and assertions.
 
-use super::rate::RATE_UNITS;
 use std::ops::Range;
+
+use super::rate::RATE_UNITS;
 
 /// The bound up to which `f64` represents every integer exactly (2⁵³).
 pub(crate) const EXACT_INTEGER_MAX: f64 = 9_007_199_254_740_992.0;

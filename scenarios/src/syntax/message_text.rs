@@ -1,6 +1,6 @@
 //! Helpers for messages: spelling suggestions, lists and sanitizing of user input.
 
-pub(crate) use sim_core::kernel::text::is_printable;
+pub(crate) use kernel::text::is_printable;
 
 /// Former scenario keywords and common synonyms, with one `old new` pair per line. If replacing the word is not
 /// enough, the rest of the line is a hint.

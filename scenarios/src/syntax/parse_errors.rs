@@ -1,13 +1,15 @@
 //! Syntax errors. The `ron` crate locates an error, and this module explains it and suggests a fix.
 
+use std::ops::Range;
+
+use ron::error::{Error, Position, SpannedError};
+use serde::de::IgnoredAny;
+
 use super::diagnostic::{Code, Diagnostic};
 use super::hints;
 use super::mixed_fields::diagnose_mixed_fields;
 use super::source_span::{SourceId, SourceSpan};
 use super::tokens::{BracketError, Token, Tokens, check_brackets, closing_bracket};
-use ron::error::{Error, Position, SpannedError};
-use serde::de::IgnoredAny;
-use std::ops::Range;
 
 /// Maximum nesting depth. Prevents a stack overflow and is more than any scenario needs.
 const DEPTH_MAX: usize = 32;

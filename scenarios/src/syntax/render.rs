@@ -1,12 +1,14 @@
 //! Renders diagnostics in rustc style, on one line for editors, or as JSON.
 
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+use annotate_snippets::{Annotation, AnnotationKind, Group, Level, Patch, Renderer, Snippet};
+use serde::Serialize;
+
 use super::diagnostic::{Diagnostic, Severity};
 use super::message_text::{is_printable, sanitize};
 use super::source_span::{SourceId, SourceSpan, Sources};
-use annotate_snippets::{Annotation, AnnotationKind, Group, Level, Patch, Renderer, Snippet};
-use serde::Serialize;
-use std::collections::BTreeMap;
-use std::ops::Range;
 
 /// Whether output uses color.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

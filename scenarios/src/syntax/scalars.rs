@@ -1,5 +1,11 @@
 //! Forms for scalars: numbers, strings, durations, sizes and options. A string in a numeric field is an expression.
 
+use std::fmt::Debug;
+use std::ops::RangeInclusive;
+
+use kernel::random::{Probability, ProbabilityError};
+use kernel::time::{ParseDurationError, SimDuration};
+
 use super::amount::{Amount, Dimension};
 use super::context::{Context, parse_u64 as whole_literal};
 use super::diagnostic::{Code, Diagnostic};
@@ -12,10 +18,6 @@ use super::raw::{RawRon, ShallowValue};
 use super::resolved::RonValue;
 use super::units::{Offset, format_size, invalid_duration_diagnostic, read_bytes};
 use super::vocabulary::Vocabulary;
-use sim_core::kernel::random::{Probability, ProbabilityError};
-use sim_core::kernel::time::{ParseDurationError, SimDuration};
-use std::fmt::Debug;
-use std::ops::RangeInclusive;
 
 /// Returns a form for a boolean.
 #[must_use]

@@ -1,10 +1,12 @@
 //! Durations and sizes with units.
 
+use std::fmt;
+
+use kernel::time::{ParseDurationError, SimDuration};
+
 use super::diagnostic::{Code, Diagnostic};
 use super::message_text::{closest_match, sanitize_input};
 use super::source_span::SourceSpan;
-use sim_core::kernel::time::{ParseDurationError, SimDuration};
-use std::fmt;
 
 /// A signed duration in nanoseconds. A clock with a positive offset is ahead.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]

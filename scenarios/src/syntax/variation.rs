@@ -1,6 +1,6 @@
 //! The values that `check --vary-settings` samples for protocol settings and workload operations.
 
-pub use sim_core::kernel::settings::Variation;
+pub use kernel::settings::Variation;
 
 /// A setting that `--vary-settings` may change: it declares a [`Variation`], and the scenario does not set it.
 #[derive(Clone, Debug)]

@@ -4,8 +4,9 @@
 mod payload;
 mod settings;
 
-use payload::Dependencies;
 use proc_macro::TokenStream;
+
+use payload::Dependencies;
 
 /// Implements the traits required of a message, request, indication, timer ID or disk write.
 ///
@@ -83,7 +84,7 @@ pub fn payload(args: TokenStream, item: TokenStream) -> TokenStream {
 /// `#[settings(example = "protocol: Raft(bug: ..)")]`, `stormglass explain` shows the docstring of each variant. The
 /// example may be empty.
 ///
-/// The generated code needs `sim_core` in scope. The `stormglass` prelude provides it.
+/// The generated code needs `kernel` in scope. The `stormglass` prelude provides it.
 #[proc_macro_derive(Settings, attributes(marks, setting, settings))]
 pub fn derive_settings(item: TokenStream) -> TokenStream {
     let expanded = syn::parse(item).and_then(|input| settings::expand(&input));

@@ -42,10 +42,10 @@ pub(crate) fn expand(input: &DeriveInput) -> Result<TokenStream> {
             ));
         }
     };
-    // The path is relative because the `stormglass` prelude provides `sim_core` to other crates.
+    // The path is relative because the `stormglass` prelude provides `kernel` to other crates.
     Ok(quote! {
         const _: () = {
-            use sim_core::kernel::settings::{self as __settings, metadata as __metadata};
+            use kernel::settings::{self as __settings, metadata as __metadata};
             #impls
         };
     })

@@ -6,7 +6,7 @@
 
 use std::fmt;
 
-use sim_core::kernel::random::detmath::{exp, ln};
+use kernel::random::detmath::{exp, ln};
 
 use crate::samples::{CONFIDENCE, t_critical_value};
 use crate::to_f64;

@@ -1,6 +1,6 @@
 //! Recognizes costs that exactly match a textbook formula, which a regression would only approximate.
 
-use sim_core::kernel::random::detmath::ln;
+use kernel::random::detmath::ln;
 
 /// A closed-form expression for a cost.
 #[derive(Clone, Debug, PartialEq)]

@@ -7,7 +7,7 @@
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
-use sim_core::sim::{EventQueue, QueueEntry};
+use engine::sim::{EventQueue, QueueEntry};
 
 use crate::measure::{RunStats, Sample, measure};
 use crate::random::{Exponential, Random};

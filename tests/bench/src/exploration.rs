@@ -7,9 +7,9 @@ use std::process::Command;
 
 use clap::ValueEnum;
 use serde::{Deserialize, Serialize};
-use sim_core::kernel::invariant::{Invariant, NodeView};
-use sim_core::kernel::prelude::*;
-use sim_core::sim::{Bounds, ExplorationEnd, Setup, Sim};
+use kernel::invariant::{Invariant, NodeView};
+use kernel::prelude::*;
+use engine::sim::{Bounds, ExplorationEnd, Setup, Sim};
 use stateright::actor::{Actor, ActorModel, Id, Network, Out};
 use stateright::{Checker, Expectation, Model as _};
 

@@ -3,16 +3,16 @@
 
 use std::fmt;
 
-use protocols::consensus::raft::{Raft, ReadMode, Settings};
-use protocols::gossip::{Fanout, Push};
-use protocols::link::AssumedLink;
-use protocols::multicast::property::{Guarantees, checker};
-use protocols::multicast::{Basic, Eager, Multicast, MulticastPort, Originator};
-use protocols::replicated_log::LogRequest;
+use consensus::raft::{Raft, ReadMode, Settings};
+use gossip::{Fanout, Push};
+use base::link::AssumedLink;
+use multicast::property::{Guarantees, checker};
+use multicast::{Basic, Eager, Multicast, MulticastPort, Originator};
+use consensus::replicated_log::LogRequest;
 use serde::{Deserialize, Serialize};
-use sim_core::kernel::prelude::*;
-use sim_core::kernel::random::{Delay, Sampler};
-use sim_core::sim::{Action, Fault, FaultDuration, Job, Repeat, Setup, Sim, Trigger};
+use kernel::prelude::*;
+use kernel::random::{Delay, Sampler};
+use engine::sim::{Action, Fault, FaultDuration, Job, Repeat, Setup, Sim, Trigger};
 
 use crate::measure::{RunStats, Sample, measure};
 use crate::random::Exponential;

@@ -2,7 +2,7 @@
 
 use clap::ValueEnum;
 use serde::Serialize;
-use sim_core::sim::EventQueue;
+use engine::sim::EventQueue;
 
 use crate::bare::{self, Heap};
 use crate::measure::Sample;

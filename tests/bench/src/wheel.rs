@@ -5,7 +5,7 @@
 
 use std::collections::VecDeque;
 
-use sim_core::sim::QueueEntry;
+use engine::sim::QueueEntry;
 
 const BITS: u32 = 6;
 const SLOTS: usize = 1 << BITS;
@@ -157,7 +157,7 @@ impl Wheel {
 mod tests {
     use super::*;
     use crate::random::Random;
-    use sim_core::sim::EventQueue;
+    use engine::sim::EventQueue;
 
     /// The wheel pops the same entries in the same order as the Stormglass event queue.
     #[test]

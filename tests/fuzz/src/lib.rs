@@ -5,14 +5,14 @@ use std::sync::LazyLock;
 
 use scenarios::format::{Diagnostic, DiagnosticStyle, Sources, render_diagnostic, render_diagnostic_json, render_diagnostic_line};
 use scenarios::registry::{Registry, RegistryEntry};
-use sim_core::kernel::prelude::*;
-use sim_core::kernel::text::Text;
-use spec::consensus::{Consensus, Uniform};
-use spec::messaging::{Messaging, MessagingCluster};
-use spec::multicast::MulticastPort;
-use spec::publish_subscribe::PubSubCluster;
-use spec::replicated_log::ReplicatedLog;
-use spec::rpc::{ExampleServices, Rpc};
+use kernel::prelude::*;
+use kernel::text::Text;
+use consensus::{Consensus, Uniform};
+use messaging::{Messaging, MessagingCluster};
+use multicast::MulticastPort;
+use messaging::publish_subscribe::PubSubCluster;
+use consensus::replicated_log::ReplicatedLog;
+use rpc::{ExampleServices, Rpc};
 
 /// Defines a protocol for each name and port, and returns a registry with all of them.
 macro_rules! stubs {

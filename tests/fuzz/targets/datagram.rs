@@ -7,8 +7,8 @@ use std::sync::LazyLock;
 
 use libfuzzer_sys::arbitrary::{Result, Unstructured};
 use libfuzzer_sys::fuzz_target;
-use sim_core::kernel::id::NodeId;
-use sim_core::kernel::time::{SimDuration, SimTime};
+use kernel::id::NodeId;
+use kernel::time::{SimDuration, SimTime};
 use udp::peers::Peers;
 use udp::wire::{Cluster, Decoder, Encoder, Message, Recipients, TAG_LEN, WireLimits};
 

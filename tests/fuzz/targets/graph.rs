@@ -6,7 +6,7 @@ use harness::{REGISTRY, render};
 use libfuzzer_sys::fuzz_target;
 use scenarios::format::{Overrides, Sources, read};
 use scenarios::overlay::read_file;
-use sim_core::kernel::time::SimDuration;
+use kernel::time::SimDuration;
 
 /// A scenario that loads the fuzz input both as a latency table and as a network trace. The parsers for these formats
 /// are reachable only through a scenario.

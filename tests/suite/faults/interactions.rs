@@ -1,9 +1,9 @@
 //! Fault interactions: two faults of one kind on one process, a crash during another fault, and forged sender IDs.
 
-use sim_core::kernel::id::NodeId;
-use sim_core::kernel::port::Group;
-use sim_core::kernel::random::{Delay, Probability};
-use sim_core::sim::{Action, DiskFault, Fault, FaultDuration, Setup, Trigger};
+use engine::sim::{Action, DiskFault, Fault, FaultDuration, Setup, Trigger};
+use kernel::id::NodeId;
+use kernel::port::Group;
+use kernel::random::{Delay, Probability};
 
 use super::{Command, crash, ms, run, unicast};
 
@@ -263,7 +263,7 @@ fn crash_discards_queued_timers() {
         let (output, outcome) = run(Setup::new(2, 0), vec![other, crash_fault()], &requests);
         assert_eq!(
             outcome.stop_reason,
-            sim_core::sim::StopReason::Quiescent,
+            engine::sim::StopReason::Quiescent,
             "{action}"
         );
         assert!(
@@ -381,7 +381,7 @@ fn held_messages_outlive_their_sender() {
     let mut setup = Setup::new(3, 0);
     setup.network.buffer_during_partition = true;
     let partition = Action::Partition {
-        partition: sim_core::sim::NetworkPartition::Isolated([NodeId(1)].into_iter().collect()),
+        partition: engine::sim::NetworkPartition::Isolated([NodeId(1)].into_iter().collect()),
         flap: None,
     };
     let faults = vec![

@@ -1,7 +1,7 @@
 //! Processes that join and leave their group.
 
-use sim_core::kernel::prelude::*;
-use sim_core::sim::{Action, Fault, FaultDuration, Setup, Trigger};
+use engine::sim::{Action, Fault, FaultDuration, Setup, Trigger};
+use kernel::prelude::*;
 
 use super::{Command, crash, fault, ms, run, unicast};
 

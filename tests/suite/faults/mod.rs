@@ -7,11 +7,11 @@ mod processes;
 
 use std::fmt;
 
+use engine::sim::{Action, Fault, FaultDuration, NodeBitSet, Setup, Sim, SimOutcome, Trigger};
+use engine::trace::{Recorder, text};
+use kernel::prelude::*;
 use macros::payload;
 use serde::{Deserialize, Serialize};
-use sim_core::kernel::prelude::*;
-use sim_core::sim::{Action, Fault, FaultDuration, NodeBitSet, Setup, Sim, SimOutcome, Trigger};
-use sim_core::trace::{Recorder, text};
 
 /// A scripted node that executes requests and reports every event. Its state is lost in a crash unless it is persisted.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]

@@ -3,13 +3,13 @@
 
 use std::sync::Arc;
 
-use sim_core::kernel::overlay::Overlay;
-use sim_core::kernel::prelude::*;
-use sim_core::kernel::random::Delay;
-use sim_core::sim::{
+use engine::sim::{
     Action, Bandwidth, ChannelOverride, DelayedMessages, FaultDuration, LinkSample, LinkTrace,
     Loss, MessageScript, NetworkPartition, PartialSynchrony, RecordedChannel, Setup, Trigger,
 };
+use kernel::overlay::Overlay;
+use kernel::prelude::*;
+use kernel::random::Delay;
 
 use super::{Command, fault, ms, node_set, run, unicast};
 

@@ -1,10 +1,10 @@
 //! Process faults (crashes, disk faults, pauses, slowdowns, omissions and clock faults) and fault triggers.
 
-use sim_core::kernel::prelude::*;
-use sim_core::kernel::random::Delay;
-use sim_core::kernel::time::SimTime;
-use sim_core::sim::{Action, DiskFault, Fault, FaultDuration, Setup, Sim, StopReason, Trigger};
-use sim_core::trace::Recorder;
+use engine::sim::{Action, DiskFault, Fault, FaultDuration, Setup, Sim, StopReason, Trigger};
+use engine::trace::Recorder;
+use kernel::prelude::*;
+use kernel::random::Delay;
+use kernel::time::SimTime;
 
 use super::{Command, ScriptedProcess, crash, fault, ms, run, unicast};
 

@@ -8,22 +8,20 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt::Display;
 use std::rc::Rc;
 
-use protocols::clock::{
-    AnyClock, Clock, ClockKind, Clocked, HybridClock, HybridTime, Indication, Timed, Timestamp,
-    Timestamping,
-};
-use protocols::link::{AssumedLink, IdentityLink};
-use protocols::multicast::{Basic, BestEffort, Deliver, Multicast};
-use protocols::replication::{
-    LastWriterWins, Register, RegisterOperation, Reply, TimestampKind as RegisterStamping,
-};
+use base::clock::{AnyClock, Clock, ClockKind, HybridClock, HybridTime, Timestamp};
+use base::link::{AssumedLink, IdentityLink};
+use engine::sim::{Action, Fault, FaultDuration, Setup, Sim, Trigger};
+use kernel::prelude::*;
+use kernel::property::{CheckResult, Moment, Observation, Property, RunEnd, Violation};
+use kernel::random::Delay;
+use multicast::clocked::Request;
+use multicast::clocked::{Clocked, Indication, Timed, Timestamping};
+use multicast::{Basic, BestEffort, Deliver, Multicast};
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
-use sim_core::kernel::prelude::*;
-use sim_core::kernel::property::{CheckResult, Moment, Observation, Property, RunEnd, Violation};
-use sim_core::kernel::random::Delay;
-use sim_core::sim::{Action, Fault, FaultDuration, Setup, Sim, Trigger};
-use spec::clock::Request;
+use replication::{
+    LastWriterWins, Register, RegisterOperation, Reply, TimestampKind as RegisterStamping,
+};
 
 use super::print_row;
 

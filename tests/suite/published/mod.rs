@@ -10,28 +10,20 @@
 //! .ci/slow published --nocapture --test-threads=1
 //! ```
 
-mod batches;
 mod clocks;
-mod exclusion;
-mod gossip;
-mod phi;
 mod quorums;
-mod raft;
-mod registers_and_bursts;
-mod rpc;
-mod swim;
 
 use std::fmt::Display;
 use std::ops::Range;
 
 /// Returns two sets of `runs` seeds each.
-fn seed_sets(runs: u64) -> [Range<u64>; 2] {
+pub fn seed_sets(runs: u64) -> [Range<u64>; 2] {
     [0..runs, 1_000_000..1_000_000 + runs]
 }
 
 /// Returns the mean and the standard error.
 #[expect(clippy::cast_precision_loss, reason = "run counts are far below 2^53")]
-fn mean_and_error(values: &[f64]) -> (f64, f64) {
+pub fn mean_and_error(values: &[f64]) -> (f64, f64) {
     let runs = values.len() as f64;
     let average = values.iter().sum::<f64>() / runs;
     let squares = values
@@ -46,7 +38,7 @@ fn mean_and_error(values: &[f64]) -> (f64, f64) {
     clippy::print_stdout,
     reason = "the table is printed for use with --nocapture"
 )]
-fn print_row(
+pub fn print_row(
     label: &str,
     published: impl Display,
     measured: impl Display,
@@ -56,7 +48,7 @@ fn print_row(
 }
 
 /// Prints a table row and asserts that the measured value is within the tolerance.
-fn assert_within_tolerance(label: &str, published: f64, measured: f64, tolerance: f64) {
+pub fn assert_within_tolerance(label: &str, published: f64, measured: f64, tolerance: f64) {
     print_row(
         label,
         format!("{published:.6}"),

@@ -1,15 +1,15 @@
 //! Published results for leaderless protocols: the stale read rate of partial quorums (Bailis et al. 2012), and the
 //! guarantees of Ben-Or's algorithm for all coin flips (Ben-Or 1983).
 
-use protocols::consensus::property::checker as of_consensus;
-use protocols::consensus::{BenOr, BenOrSettings, Bit, Propose};
-use protocols::link::AssumedLink;
-use protocols::replication::property::checker as of_registers;
-use protocols::replication::{QuorumRegister, QuorumSettings, RegisterOperation, RequestTargets};
-use sim_core::kernel::prelude::*;
-use sim_core::kernel::property::CheckResult;
-use sim_core::kernel::random::Delay;
-use sim_core::sim::{Setup, Sim};
+use base::link::AssumedLink;
+use consensus::property::checker as of_consensus;
+use consensus::{BenOr, BenOrSettings, Bit, Propose};
+use engine::sim::{Setup, Sim};
+use kernel::prelude::*;
+use kernel::property::CheckResult;
+use kernel::random::Delay;
+use replication::property::checker as of_registers;
+use replication::{QuorumRegister, QuorumSettings, RegisterOperation, RequestTargets};
 
 use super::{assert_within_tolerance, seed_sets};
 

@@ -2,13 +2,13 @@
 
 use std::ops::Deref;
 
+use kernel::id::NodeId;
+use kernel::overlay::Overlay;
+use kernel::property::RunEnd;
+use kernel::time::{SimDuration, SimTime};
+use kernel::wire;
 use scenarios::run::{EncodedObservation, RecordedObservation};
 use serde::de::DeserializeOwned;
-use sim_core::kernel::id::NodeId;
-use sim_core::kernel::overlay::Overlay;
-use sim_core::kernel::property::RunEnd;
-use sim_core::kernel::time::{SimDuration, SimTime};
-use sim_core::kernel::wire;
 
 /// The result of a check. Variants are ordered by severity, and combining verdicts yields the most severe one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

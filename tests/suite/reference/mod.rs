@@ -8,27 +8,9 @@
 //! history and is violated in another. If the library has no suitable scenario, add one to `extra.ron`. A disagreement
 //! is reported as a minimized history, in which `-` and `+` mark the mutation.
 
-mod clock;
-mod clock_sync;
-mod consensus;
-mod crdt;
-mod detector;
-mod exclusion;
-mod group;
-mod history;
-mod linearizability;
-mod link;
-mod messaging;
-mod multicast;
+pub mod history;
+pub mod linearizability;
 mod mutation;
-mod publish_subscribe;
-mod register;
-mod replicated_log;
-mod rpc;
-mod saga;
-mod services;
-mod shared_memory;
-mod snapshot;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
@@ -37,29 +19,18 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 
 use builtin::builtin_registry;
+use kernel::port::{Ind, Port, Req};
+use kernel::property::{CheckResult, Disruptions, PropertyInfo, PropertyKind, RunEnd};
+use kernel::time::SimDuration;
+use kernel::wire;
 use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
 use scenarios::engine_builder::{MonitorConfig, NodeScope, RequestedProperty};
 use scenarios::format::{FaultFamily, Overrides, Scenario, Sources, read};
 use scenarios::run::{EncodedObservation, RecordedObservation, record_history};
 use scenarios::search::{Chaos, ScenarioLoader, Search};
-use sim_core::kernel::port::{Ind, Net, Port, Req};
-use sim_core::kernel::property::{CheckResult, Disruptions, PropertyInfo, PropertyKind, RunEnd};
-use sim_core::kernel::text::Text;
-use sim_core::kernel::time::SimDuration;
-use sim_core::kernel::wire;
-use spec::atomic_commit::AtomicCommit;
-use spec::clock::{AnyTime, Clocked};
-use spec::consensus::{Bit, Consensus, Randomized, Uniform};
-use spec::detector::{Accurate, Detector};
-use spec::exclusion::Exclusion;
-use spec::group::GroupCommunication;
-use spec::lease::Lease;
-use spec::multicast::{BestEffort, MulticastPort};
-use spec::register::Register;
-use spec::replicated_log::ReplicatedLog;
-use spec::shared_memory::SharedMemory;
 
+use crate::families::REFERENCES;
 use crate::golden::files;
 use history::{History, Verdict};
 use mutation::{Diff, Side, random_below};
@@ -74,7 +45,7 @@ const MAX_EVENTS: u64 = 2_500;
 type Check = fn(&History, &PropertyInfo) -> Option<Verdict>;
 
 /// The reference checks of one port.
-struct Reference {
+pub struct Reference {
     port: &'static str,
     /// The name or number of a property that identifies the port. The first matching entry of [`REFERENCES`] is used,
     /// so the ports listed after this one must not have this property.
@@ -87,7 +58,11 @@ struct Reference {
     format: fn(&EncodedObservation) -> Option<String>,
 }
 
-const fn reference<P: Port>(port: &'static str, marker: &'static str, check: Check) -> Reference {
+pub const fn reference<P: Port>(
+    port: &'static str,
+    marker: &'static str,
+    check: Check,
+) -> Reference {
     let format = |observation: &EncodedObservation| {
         Some(match observation {
             EncodedObservation::Requested(node, bytes) => {
@@ -111,51 +86,13 @@ const fn reference<P: Port>(port: &'static str, marker: &'static str, check: Che
 }
 
 impl Reference {
-    const fn with_precondition(self, is_well_formed: fn(&History) -> bool) -> Reference {
+    pub const fn with_precondition(self, is_well_formed: fn(&History) -> bool) -> Reference {
         Reference {
             is_well_formed,
             ..self
         }
     }
 }
-
-const REFERENCES: &[Reference] = &[
-    reference::<Net<Text>>("link", "fair_loss", link::check),
-    reference::<Clocked<Text, AnyTime, BestEffort>>(
-        "clock",
-        "characterizes_causality",
-        clock::check,
-    ),
-    reference::<MulticastPort<Text, BestEffort>>("multicast", "no_duplication", multicast::check),
-    reference::<Consensus<Text, Uniform>>("consensus", "UC1", consensus::check::<Text>),
-    reference::<Consensus<Bit, Randomized>>("binary consensus", "RC1", consensus::check::<Bit>),
-    reference::<AtomicCommit>("atomic commit", "NBAC1", consensus::check_commit),
-    reference::<Detector<Accurate>>("detector", "strong_completeness", detector::check),
-    reference::<Exclusion>("exclusion", "request_order", exclusion::check),
-    reference::<Lease>("lease", "eventual_grant", exclusion::check_lease),
-    reference::<spec::snapshot::Snapshot>("snapshot", "consistent_cut", snapshot::check),
-    reference::<spec::crdt::Crdt>("crdt", "add_wins", crdt::check)
-        .with_precondition(crdt::is_well_formed),
-    reference::<spec::clock_sync::ClockSync>("clock sync", "bounded_error", clock_sync::check),
-    reference::<GroupCommunication>("group", "group_integrity", group::check),
-    reference::<SharedMemory>("memory", "access_termination", shared_memory::check),
-    reference::<Register<Text>>("register", "regularity", register::check),
-    reference::<ReplicatedLog<Text>>("log", "log_agreement", replicated_log::check),
-    reference::<rpc::Port>("rpc", "honest_outcome", rpc::check)
-        .with_precondition(rpc::is_well_formed),
-    reference::<messaging::Port>("messaging", "no_lost_message", messaging::check)
-        .with_precondition(messaging::is_well_formed),
-    reference::<spec::publish_subscribe::PubSubCluster>(
-        "pubsub",
-        "no_unwanted_notification",
-        publish_subscribe::check,
-    )
-    .with_precondition(publish_subscribe::is_well_formed),
-    reference::<spec::saga::SagaCluster>("saga", "all_or_nothing", saga::check)
-        .with_precondition(saga::is_well_formed),
-    reference::<spec::services::ServiceGraph>("services", "read_your_writes", services::check)
-        .with_precondition(services::is_well_formed),
-];
 
 fn reference_for(properties: &[PropertyInfo]) -> &'static Reference {
     let has_property = |marker| {
@@ -165,6 +102,8 @@ fn reference_for(properties: &[PropertyInfo]) -> &'static Reference {
     };
     let found = REFERENCES
         .iter()
+        .copied()
+        .flatten()
         .find(|reference| has_property(reference.marker));
     found.unwrap_or_else(|| panic!("no reference checks for the port with {properties:?}"))
 }
@@ -555,7 +494,7 @@ fn small_scenarios(sources: &mut Sources, path: &Path) -> Vec<Scenario> {
 /// gets. A scenario is skipped once each of its properties has had both verdicts `enough` times.
 fn compare_checkers(mutations: u32, enough: u64, seeds: fn(&Scenario) -> u64) {
     let mut comparison = Comparison::default();
-    let extra = Path::new(env!("CARGO_MANIFEST_DIR")).join("suite/reference/extra.ron");
+    let extra = Path::new(env!("CARGO_MANIFEST_DIR")).join("reference/extra.ron");
     for path in [&extra].into_iter().chain(files()) {
         let mut sources = Sources::new();
         for scenario in small_scenarios(&mut sources, path) {

@@ -1,10 +1,10 @@
 //! Mutations of one indication in a history.
 
+use kernel::id::NodeId;
+use kernel::time::SimTime;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::Rng;
 use scenarios::run::{EncodedObservation, RecordedObservation};
-use sim_core::kernel::id::NodeId;
-use sim_core::kernel::time::SimTime;
 
 /// Whether an observation occurs in the original history, in the mutant, or in both.
 #[derive(Clone, Copy, PartialEq)]

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use engine::sim::StopReason;
+use engine::trace::{DropReason, Trace, TraceEventKind};
+use kernel::id::NodeId;
 use scenarios::run::Run;
-use sim_core::kernel::id::NodeId;
-use sim_core::sim::StopReason;
-use sim_core::trace::{DropReason, Trace, TraceEventKind};
 
 /// The state of one message in flight.
 #[derive(Clone, Copy, Debug)]

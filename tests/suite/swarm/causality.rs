@@ -3,10 +3,10 @@
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
 
+use engine::trace::clocks::{LamportTimestamp, VectorTimestamp, is_node_event, timestamps};
+use engine::trace::{Trace, TraceEvent, TraceEventKind};
+use kernel::id::NodeId;
 use scenarios::run::Run;
-use sim_core::kernel::id::NodeId;
-use sim_core::trace::clocks::{LamportTimestamp, VectorTimestamp, is_node_event, timestamps};
-use sim_core::trace::{Trace, TraceEvent, TraceEventKind};
 
 /// Maximum number of events per run that are compared pairwise.
 const EVENTS_MAX: usize = 256;

@@ -8,10 +8,10 @@ use std::sync::mpsc::{Receiver, Sender, channel};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::thread;
 
+use engine::sim::Counters;
+use kernel::id::NodeId;
+use kernel::time::{SimDuration, SimTime};
 use scenarios::format::Scenario;
-use sim_core::kernel::id::NodeId;
-use sim_core::kernel::time::{SimDuration, SimTime};
-use sim_core::sim::Counters;
 use udp::clock::Clock;
 use udp::clock_sync::Alignment;
 use udp::event_loop::{BoundSockets, Listener, LoopCommand, LoopError, LoopStatus};

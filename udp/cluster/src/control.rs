@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 use std::io::{self, BufRead, Write};
 use std::net::SocketAddr;
 
+use kernel::id::NodeId;
+use kernel::time::SimDuration;
 use serde::{Deserialize, Serialize};
-use sim_core::kernel::id::NodeId;
-use sim_core::kernel::time::SimDuration;
 use udp::keys::StaticKeys;
 use udp::stats::LoopStats;
 

@@ -4,13 +4,13 @@ use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
+use engine::sim::{InstanceConfig, SimOutcome};
+use engine::trace::MODEL_VERSION;
+use kernel::id::NodeId;
+use kernel::property::Moment;
+use kernel::time::SimTime;
 use scenarios::format::{FaultKind, Scenario, TriggerSpec};
 use scenarios::run::ProtocolPanic;
-use sim_core::kernel::id::NodeId;
-use sim_core::kernel::property::Moment;
-use sim_core::kernel::time::SimTime;
-use sim_core::sim::{InstanceConfig, SimOutcome};
-use sim_core::trace::MODEL_VERSION;
 use udp::clock::Clock;
 use udp::clock_sync::Alignment;
 use udp::event_loop::{BoundSockets, Listener, LoopError, LoopOutcome, TransportConfig};

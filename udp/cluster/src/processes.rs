@@ -14,9 +14,9 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::thread;
 use std::time::Duration;
 
+use kernel::id::NodeId;
+use kernel::property::Moment;
 use scenarios::run::ProtocolPanic;
-use sim_core::kernel::id::NodeId;
-use sim_core::kernel::property::Moment;
 use udp::clock::Clock;
 use udp::event_loop::LoopError;
 use udp::keys::StaticKeys;

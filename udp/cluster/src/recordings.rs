@@ -5,18 +5,18 @@ use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
+use engine::sim::{Output, StopReason};
+use engine::trace::MODEL_VERSION;
+use kernel::id::NodeId;
+use kernel::property::Moment;
+use kernel::protocol_spec::FaultModel;
+use kernel::time::SimTime;
 use scenarios::format::{Overrides, Scenario, Sources, read};
 use scenarios::registry::Registry;
 use scenarios::run::{
     DistributedRun, EncodedObservation, PartRun, RecordedObservation, SharedHistory,
 };
 use scenarios::storage::run_directory;
-use sim_core::kernel::id::NodeId;
-use sim_core::kernel::property::Moment;
-use sim_core::kernel::protocol_spec::FaultModel;
-use sim_core::kernel::time::SimTime;
-use sim_core::sim::{Output, StopReason};
-use sim_core::trace::MODEL_VERSION;
 use udp::recording::{self, Entry, ParsedRecording, ReplayResult};
 
 use crate::timeline::end_of;

@@ -5,13 +5,13 @@ use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 
+use engine::sim::SimOutcome;
+use kernel::id::NodeId;
+use kernel::time::SimDuration;
 use scenarios::format::Scenario;
 use scenarios::overlay::TopologySpec;
 use scenarios::run::ProtocolPanic;
 use scenarios::storage::run_directory::error_with_path;
-use sim_core::kernel::id::NodeId;
-use sim_core::kernel::time::SimDuration;
-use sim_core::sim::SimOutcome;
 use udp::event_loop::LoopError;
 use udp::keys::StaticKeys;
 use udp::stats::LoopStats;

@@ -5,10 +5,10 @@ use std::io::{self, Write};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use engine::sim::Counters;
+use kernel::time::{SimDuration, SimTime};
 use scenarios::storage::run_directory::error_with_path;
 use serde_json::json;
-use sim_core::kernel::time::{SimDuration, SimTime};
-use sim_core::sim::Counters;
 use udp::event_loop::{Listener, LoopCommand, LoopStatus};
 use udp::stats::LoopStats;
 

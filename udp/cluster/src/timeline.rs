@@ -1,6 +1,6 @@
 //! The timeline of a run: its first interruption, and bounds on the offsets between the clocks of a run's recordings.
 
-use sim_core::kernel::time::{SimDuration, SimTime};
+use kernel::time::{SimDuration, SimTime};
 use udp::recording::{Entry, ParsedRecording};
 
 /// Two monotonic clocks are assumed to drift apart by at most one part in this many. That is 100 ppm each, which is
@@ -109,8 +109,8 @@ fn sender_of(recordings: &[&ParsedRecording], number: u64) -> Option<usize> {
 
 #[cfg(test)]
 mod tests {
-    use sim_core::kernel::id::NodeId;
-    use sim_core::sim::{InstanceConfig, Packet};
+    use engine::sim::{InstanceConfig, Packet};
+    use kernel::id::NodeId;
     use udp::clock_sync::Alignment;
     use udp::recording::Header;
 

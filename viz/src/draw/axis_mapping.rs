@@ -2,10 +2,10 @@
 
 use std::ops::Range;
 
+use kernel::random::detmath::{exp, ln};
 use plotters::coord::ranged1d::{KeyPointHint, NoDefaultFormatting, Ranged, ValueFormatter};
 use plotters::coord::types::RangedCoordf64;
 use plotters::prelude::{IntoLogRange, LogCoord};
-use sim_core::kernel::random::detmath::{exp, ln};
 
 use crate::chart::{Axis, Scale, to_f64};
 use crate::math::{floor_log10, pow10};

@@ -5,13 +5,12 @@ use plotters::prelude::{
 };
 use plotters::style::text_anchor::{HPos, Pos, VPos};
 
+use super::axis_mapping::{AxisMapping, Tick};
+use super::{DrawResult, Plot, Root};
 use crate::backend::{Backend, Coord, Painter, to_backend_units};
 use crate::chart::Chart;
 use crate::font;
 use crate::theme::ColorRole;
-
-use super::axis_mapping::{AxisMapping, Tick};
-use super::{DrawResult, Plot, Root};
 
 /// Font sizes in pixels.
 pub(crate) const TITLE_SIZE: f64 = 16.0;

@@ -3,14 +3,13 @@
 use plotters::prelude::{Color, Rectangle, Text};
 use plotters::style::text_anchor::{HPos, Pos, VPos};
 
+use super::axis_mapping::{AxisLimits, AxisMapping, is_plottable};
+use super::frame::{self, Decorations, Frame, TICK_LABEL_SIZE, X_AXIS_HEIGHT};
+use super::{DrawResult, Plot, Root};
 use crate::backend::Painter;
 use crate::chart::{Axis, Chart, HeatMap, Scale, to_f64};
 use crate::font;
 use crate::theme::ColorRole;
-
-use super::axis_mapping::{AxisLimits, AxisMapping, is_plottable};
-use super::frame::{self, Decorations, Frame, TICK_LABEL_SIZE, X_AXIS_HEIGHT};
-use super::{DrawResult, Plot, Root};
 
 const COLOR_BAR_WIDTH: f64 = 14.0;
 /// The gap between the plot and the color bar.

@@ -5,13 +5,12 @@ use plotters::prelude::{Color, IntoDynElement, PathElement, ShapeStyle};
 use plotters::style::text_anchor::HPos;
 use plotters_backend::{BackendCoord, DrawingBackend, DrawingErrorKind};
 
+use super::frame::{self, Frame, LABEL_SIZE, LINE_HEIGHT, MARGIN, X_AXIS_HEIGHT};
+use super::{DrawResult, Root};
 use crate::backend::{Coord, Dash, Dashed, Painter, to_backend_units};
 use crate::chart::{Curve, Series, Shape, to_f64};
 use crate::font;
 use crate::theme::{ColorRole, SERIES_COLORS};
-
-use super::frame::{self, Frame, LABEL_SIZE, LINE_HEIGHT, MARGIN, X_AXIS_HEIGHT};
-use super::{DrawResult, Root};
 
 /// Theoretical curves are dashed, and fitted curves are dotted.
 pub(crate) const THEORY_DASH: Dash = &[7.0, 4.0];

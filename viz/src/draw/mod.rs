@@ -16,7 +16,6 @@ use plotters::prelude::{Cartesian2d, ChartContext, DrawingArea, DrawingAreaError
 
 use crate::backend::{Backend, Painter};
 use crate::chart::{Body, Chart};
-
 use axis_mapping::AxisMapping;
 pub(crate) use panels::draw_panels;
 

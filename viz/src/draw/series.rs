@@ -5,14 +5,13 @@ use plotters::prelude::{
 };
 use plotters::style::text_anchor::HPos;
 
-use crate::backend::{Dash, Dashed, Painter, to_backend_units};
-use crate::chart::{Axis, Chart, Point, Scale, Series, Shade, Shape, Unit, to_f64};
-use crate::theme::ColorRole;
-
 use super::axis_mapping::{AxisLimits, AxisMapping, is_plottable};
 use super::frame::{self, Decorations, Frame, X_AXIS_HEIGHT};
 use super::legend::{self, Legend, Marker};
 use super::{DrawResult, Plot};
+use crate::backend::{Dash, Dashed, Painter, to_backend_units};
+use crate::chart::{Axis, Chart, Point, Scale, Series, Shade, Shape, Unit, to_f64};
+use crate::theme::ColorRole;
 
 pub(crate) fn draw<P: Painter>(
     chart: &Chart,

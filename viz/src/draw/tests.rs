@@ -1,8 +1,7 @@
 //! Layout tests: text must not overlap or extend beyond the image.
 
-use viz::{Axis, Chart, Point, Series, Shape};
-
 use plotters::style::text_anchor::HPos;
+use viz::{Axis, Chart, Point, Series, Shape};
 
 use crate::backend::{Coord, Dash, Painter};
 use crate::font;

@@ -3,9 +3,9 @@
 
 use std::fmt::{self, Write};
 
-use sim_core::kernel::id::NodeId;
-use sim_core::kernel::time::SimDuration;
-use sim_core::trace::{Trace, TraceEvent};
+use engine::trace::{Trace, TraceEvent};
+use kernel::id::NodeId;
+use kernel::time::SimDuration;
 
 /// The header row.
 pub const HEADER: &str = "id,cause,t_ns,node,kind,text,msg,peer,fault,reason,duration_ns\n";
@@ -41,8 +41,8 @@ pub fn write(out: &mut impl Write, trace: &Trace, event: &TraceEvent) -> fmt::Re
 #[cfg(test)]
 mod tests {
     use super::*;
-    use sim_core::kernel::time::SimTime;
-    use sim_core::trace::{DropReason, StringId, TraceEventKind};
+    use engine::trace::{DropReason, StringId, TraceEventKind};
+    use kernel::time::SimTime;
 
     #[test]
     fn every_kind_has_the_same_columns() {

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 
-use sim_core::kernel::id::NodeId;
-use sim_core::trace::{Trace, TraceEvent, text};
+use engine::trace::{Trace, TraceEvent, text};
+use kernel::id::NodeId;
 
 /// The maximum number of events to export. Larger graphs take minutes to lay out and are unreadable.
 pub const MAX_EVENTS: usize = 2_000;
@@ -55,8 +55,8 @@ fn escape(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use sim_core::kernel::time::SimTime;
-    use sim_core::trace::{StringId, TraceEventKind};
+    use engine::trace::{StringId, TraceEventKind};
+    use kernel::time::SimTime;
 
     #[test]
     fn causes_are_edges() {

@@ -5,10 +5,10 @@
 
 use std::fmt::{self, Write};
 
+use engine::trace::{Trace, TraceEvent, TraceEventKind};
+use kernel::id::NodeId;
+use kernel::time::SimDuration;
 use serde::Serialize;
-use sim_core::kernel::id::NodeId;
-use sim_core::kernel::time::SimDuration;
-use sim_core::trace::{Trace, TraceEvent, TraceEventKind};
 
 /// The JSON object of one event, with the fields in output order.
 #[derive(Serialize)]

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 use std::fmt::Write;
 
-use sim_core::kernel::id::NodeId;
-use sim_core::trace::{Trace, TraceEvent, TraceEventKind};
+use engine::trace::{Trace, TraceEvent, TraceEventKind};
+use kernel::id::NodeId;
 
 /// The size of the largest diagram that Mermaid renders by default (`maxTextSize`).
 pub const MAX_BYTES: usize = 50_000;
@@ -105,8 +105,8 @@ fn escape(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use sim_core::kernel::time::SimTime;
-    use sim_core::trace::{DropReason, StringId};
+    use engine::trace::{DropReason, StringId};
+    use kernel::time::SimTime;
 
     #[test]
     fn messages_are_drawn_at_their_receive_or_drop() {

@@ -7,9 +7,9 @@
 
 use std::collections::BTreeMap;
 
+use engine::trace::{Trace, TraceEvent, TraceEventKind};
+use kernel::id::NodeId;
 use serde_json::{Value, json};
-use sim_core::kernel::id::NodeId;
-use sim_core::trace::{Trace, TraceEvent, TraceEventKind};
 
 /// A span ID, which is the ID of the event that started the span.
 type SpanId = u64;
@@ -171,8 +171,8 @@ fn attribute(key: &str, value: &str) -> Value {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use sim_core::kernel::time::SimTime;
-    use sim_core::trace::{DropReason, StringId};
+    use engine::trace::{DropReason, StringId};
+    use kernel::time::SimTime;
 
     #[test]
     fn response_span_is_a_child_of_the_request_span() {

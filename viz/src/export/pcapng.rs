@@ -11,8 +11,8 @@
 
 use std::collections::BTreeMap;
 
-use sim_core::kernel::id::NodeId;
-use sim_core::trace::{DropReason, Trace, TraceEvent, TraceEventKind};
+use engine::trace::{DropReason, Trace, TraceEvent, TraceEventKind};
+use kernel::id::NodeId;
 
 /// Block types.
 const SECTION_HEADER_BLOCK: u32 = 0x0a0d_0d0a;
@@ -128,9 +128,7 @@ pub fn render(trace: &Trace, events: &[&TraceEvent]) -> Vec<u8> {
 }
 
 /// Returns the message number, peer, summary and direction of a send or receive event.
-const fn message_fields(
-    event: &TraceEvent,
-) -> Option<(u64, NodeId, sim_core::trace::StringId, u32)> {
+const fn message_fields(event: &TraceEvent) -> Option<(u64, NodeId, engine::trace::StringId, u32)> {
     match event.kind {
         TraceEventKind::Send { msg, to, text } => Some((msg, to, text, OUTBOUND)),
         TraceEventKind::Recv {
@@ -199,8 +197,8 @@ fn write_padded(output: &mut Vec<u8>, bytes: &[u8]) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use sim_core::kernel::time::SimTime;
-    use sim_core::trace::StringId;
+    use engine::trace::StringId;
+    use kernel::time::SimTime;
 
     #[test]
     fn message_is_captured_at_sender_and_receiver() {

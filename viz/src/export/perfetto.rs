@@ -9,9 +9,9 @@
 
 use std::collections::BTreeMap;
 
+use engine::trace::{Trace, TraceEvent, TraceEventKind, text};
+use kernel::id::NodeId;
 use serde_json::json;
-use sim_core::kernel::id::NodeId;
-use sim_core::trace::{Trace, TraceEvent, TraceEventKind, text};
 
 /// The maximum number of slices on a track that start at the same time.
 const NESTING_MAX: u64 = 500;
@@ -76,8 +76,8 @@ fn track(node: NodeId) -> u32 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use sim_core::kernel::time::SimTime;
-    use sim_core::trace::StringId;
+    use engine::trace::StringId;
+    use kernel::time::SimTime;
 
     /// Without the shift, Perfetto would drop the most deeply nested slices.
     #[test]

@@ -4,8 +4,8 @@
 //! runs, is empty. Each event then takes two lines: the node with its vector clock, and the event's description. ShiViz
 //! requires a node's clock to advance by exactly one per event, so the clocks count only the exported events.
 
-use sim_core::trace::clocks::{self, VectorTimestamp};
-use sim_core::trace::{Trace, TraceEvent, text};
+use engine::trace::clocks::{self, VectorTimestamp};
+use engine::trace::{Trace, TraceEvent, text};
 
 /// The maximum number of events to export. Larger diagrams are unreadable.
 pub const EVENTS_MAX: usize = 2_000;
@@ -37,9 +37,9 @@ pub fn render(trace: &Trace, filter: impl Fn(&TraceEvent) -> bool) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use sim_core::kernel::id::NodeId;
-    use sim_core::kernel::time::SimTime;
-    use sim_core::trace::{StringId, TraceEventKind};
+    use engine::trace::{StringId, TraceEventKind};
+    use kernel::id::NodeId;
+    use kernel::time::SimTime;
 
     #[test]
     fn renders_pattern_and_two_lines_per_event() {

@@ -1,6 +1,6 @@
 //! Fitted curves and interpolation of theoretical curves.
 
-use sim_core::kernel::random::detmath::{exp, ln};
+use kernel::random::detmath::{exp, ln};
 use stats::{ComplexityRanking, PowerLaw, exact_formula};
 
 use crate::chart::{Curve, Series, Unit};

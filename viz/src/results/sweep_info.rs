@@ -1,7 +1,7 @@
 //! The contents of `sweep.json`. Unknown fields are ignored for forward compatibility.
 
+use kernel::property::MetricUnit;
 use serde::Deserialize;
-use sim_core::kernel::property::MetricUnit;
 
 use super::ResultsError;
 

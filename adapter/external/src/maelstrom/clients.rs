@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 
 use adapter::Context;
+use kernel::prelude::*;
+use kernel::summary::summary;
 use serde::de::DeserializeOwned;
 use serde_json::value::RawValue;
 use serde_json::{Map, Value, json};
-use sim_core::kernel::prelude::*;
-use sim_core::kernel::summary::summary;
 
 use super::outcome::{DEFINITE_ERRORS, KEY_DOES_NOT_EXIST};
 use super::{

@@ -12,8 +12,8 @@ mod services;
 mod workload;
 
 use adapter::{Context, Packet, StateMachine, host};
+use kernel::prelude::*;
 use macros::Settings;
-use sim_core::kernel::prelude::*;
 
 use crate::message::Message;
 use crate::program::ProgramSettings;

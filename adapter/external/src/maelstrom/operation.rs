@@ -2,10 +2,10 @@
 
 use std::fmt;
 
+use kernel::canonical::StableHasher;
+use kernel::port_spec::{MetricSpec, PortSpec, PropertySpec};
+use kernel::prelude::*;
 use macros::payload;
-use sim_core::kernel::canonical::StableHasher;
-use sim_core::kernel::port_spec::{MetricSpec, PortSpec, PropertySpec};
-use sim_core::kernel::prelude::*;
 
 use super::{Completion, check};
 

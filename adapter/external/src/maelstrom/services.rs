@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use kernel::id::NodeId;
 use serde_json::{Value, json};
-use sim_core::kernel::id::NodeId;
 
 use super::outcome::{KEY_DOES_NOT_EXIST, PRECONDITION_FAILED};
 use crate::message::Message;

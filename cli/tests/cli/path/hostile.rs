@@ -10,23 +10,24 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, ExitStatus};
 use std::time::{Duration, Instant};
 
-use super::pair::{
-    FEW_MESSAGES, LINKS, MANY_MESSAGES, assert_exactly_once, first_run, link_args, number_at,
-    scenario_path,
-};
-use crate::common::stormglass;
+use kernel::id::NodeId;
+use kernel::time::{SimDuration, SimTime};
 use rand::seq::{IndexedMutRandom, IndexedRandom};
 use rand::{Rng, RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
-use sim_core::kernel::id::NodeId;
-use sim_core::kernel::time::{SimDuration, SimTime};
 use tempfile::TempDir;
 use udp::encryption::{OVERHEAD, Sessions};
 use udp::keys::{SecretKey, StaticKeys};
 use udp::peers::Peers;
 use udp::wire::{Cluster, DATAGRAM_MAX, Decoder, Encoder, Message, Recipients, WireLimits};
+
+use super::pair::{
+    FEW_MESSAGES, LINKS, MANY_MESSAGES, assert_exactly_once, first_run, link_args, number_at,
+    scenario_path,
+};
+use crate::common::stormglass;
 
 /// Number of hostile datagrams per legitimate message while the nodes exchange messages, and after they have become idle.
 const DATAGRAMS_WHILE_BUSY: u64 = 6;

@@ -1,12 +1,13 @@
 //! Tests links over real sockets, with seeded loss and duplication injected by the scenario's network model.
 
+use serde_json::Value;
+
 use super::pair::{
     FEW_MESSAGES, LINKS, MANY_MESSAGES, assert_exactly_once, first_run, link_args, number_at,
     scenario_path,
 };
 use crate::common::{stormglass, temp_dir};
 use crate::prerequisites::has_ipv6;
-use serde_json::Value;
 
 /// Loss and duplication rates of the parameter grid.
 const LOSSES: [f64; 4] = [0.0, 0.1, 0.3, 0.5];

@@ -6,11 +6,12 @@ use std::fs;
 use std::path::Path;
 use std::process::{Command, Output};
 
+use serde_json::Value;
+
 use crate::common::{PROGRAM, output_of, stormglass, temp_dir};
 use crate::path::pair::{
     LINKS, MANY_MESSAGES, assert_exactly_once, first_run, link_args, number_at, scenario_path,
 };
-use serde_json::Value;
 
 /// A path between two namespaces.
 #[derive(Clone, Copy, Debug)]

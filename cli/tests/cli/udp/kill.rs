@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use engine::sim::Output;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use rustix::process::Signal;
-use sim_core::sim::Output;
 use udp::recording::{Entry, ParsedRecording, read};
 
 use super::cluster::{Cluster, terminate};

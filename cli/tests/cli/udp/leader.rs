@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
+use engine::sim::Output;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use rustix::process::Signal;
-use sim_core::sim::Output;
 use udp::recording::{Entry, read};
 
 use super::cluster::{Cluster, terminate};

@@ -9,13 +9,13 @@ use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
 
 use builtin::builtin_registry;
+use engine::sim::StopReason;
+use kernel::time::SimDuration;
 use scenarios::format::{
     Assertion, AssertionKind, FaultFamily, Overrides, Scenario, Sources, read,
 };
 use scenarios::run::{RunOptions, Verdict, run};
 use serde_json::Value;
-use sim_core::kernel::time::SimDuration;
-use sim_core::sim::StopReason;
 
 use super::workspace::{TestWorkspace, parallel_map};
 use crate::common::library_dir;

@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use sim_core::sim::Output;
+use engine::sim::Output;
 use udp::recording::{Entry, ParsedRecording, RecordingWriter, read};
 
 use super::library::UntimedScenario;

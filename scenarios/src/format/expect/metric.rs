@@ -1,5 +1,9 @@
 //! Parses metric assertions: the metric expression, the time window and the comparison.
 
+use std::ops::Range;
+
+use kernel::property::{PropertyKind, Windowing};
+
 use super::parser::{AssertionParser, SYNTAX_NOTE};
 use super::{AssertionKind, Comparison, MetricExpr, Statistic, Threshold, TimeWindow};
 use crate::format::entry::{MetricInfo, MetricKind, MetricUnit};
@@ -8,8 +12,6 @@ use crate::syntax::diagnostic::{Code, Diagnostic};
 use crate::syntax::expr::Value;
 use crate::syntax::lexer::Token;
 use crate::syntax::message_text::sanitize_input;
-use sim_core::kernel::property::{PropertyKind, Windowing};
-use std::ops::Range;
 
 impl AssertionParser<'_> {
     pub(super) fn parse_metric_assertion(&self) -> Option<AssertionKind> {

@@ -14,12 +14,14 @@ mod metric;
 mod parser;
 mod vocabulary;
 
+use std::fmt;
+
+use kernel::time::SimDuration;
+
 use super::entry::{MetricInfo, MetricKind, MetricUnit};
 use crate::engine_builder::NodeScope;
 use crate::syntax::message_text::{closest_match, sanitize_input};
 use crate::syntax::source_span::SourceSpan;
-use sim_core::kernel::time::SimDuration;
-use std::fmt;
 
 pub(super) use parser::parse_assertion;
 pub(super) use vocabulary::AssertionVocabulary;

@@ -1,5 +1,12 @@
 //! Parses an assertion: its node scope, its property or mark, and its `where` condition.
 
+use std::collections::BTreeSet;
+use std::ops::Range;
+
+use kernel::id::NodeId;
+use kernel::property::PropertyKind;
+use kernel::time::SimDuration;
+
 use super::vocabulary::AssertionVocabulary;
 use super::{Assertion, AssertionKind};
 use crate::engine_builder::NodeScope;
@@ -15,11 +22,6 @@ use crate::syntax::range::parse_ranges;
 use crate::syntax::raw::RawRon;
 use crate::syntax::source_span::SourceSpan;
 use crate::syntax::units::invalid_duration_diagnostic;
-use sim_core::kernel::id::NodeId;
-use sim_core::kernel::property::PropertyKind;
-use sim_core::kernel::time::SimDuration;
-use std::collections::BTreeSet;
-use std::ops::Range;
 
 /// Maximum total number of nodes in the `for nodes` prefixes of all assertions.
 const ASSERTED_NODES_MAX: u64 = 20_000_000;

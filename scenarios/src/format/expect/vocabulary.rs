@@ -1,5 +1,7 @@
 //! Resolves the names in assertions, and builds the diagnostics for unknown names.
 
+use kernel::property::{PropertyInfo, Quiescence};
+
 use crate::confidentiality;
 use crate::format::entry::{ConfiguredProtocol, MetricInfo};
 use crate::metrics;
@@ -7,7 +9,6 @@ use crate::syntax::context::Context;
 use crate::syntax::diagnostic::{Code, Diagnostic};
 use crate::syntax::message_text::{join_names, sanitize_input};
 use crate::syntax::source_span::SourceSpan;
-use sim_core::kernel::property::{PropertyInfo, Quiescence};
 
 /// The names that assertions can use with one protocol: its properties, metrics, marks and message kinds.
 pub(in crate::format) struct AssertionVocabulary<'p> {

@@ -1,7 +1,8 @@
 //! Tests that all errors are reported together, at the right location and with a suggested fix.
 
+use kernel::time::SimDuration;
+
 use super::*;
-use sim_core::kernel::time::SimDuration;
 
 #[test]
 fn all_errors_are_reported_together() {

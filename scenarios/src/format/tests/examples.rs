@@ -1,7 +1,7 @@
 //! Tests that the examples in the field documentation are valid and use the option that they document.
 
 use super::*;
-use crate::format::declare_delay::DISTRIBUTIONS;
+use crate::format::delay::DISTRIBUTIONS;
 use crate::syntax::resolved::RonValue;
 
 #[test]

@@ -3,10 +3,10 @@
 use std::marker::PhantomData;
 use std::sync::LazyLock;
 
+use kernel::port_spec::{MetricSpec, PortSpec, PropertySpec};
+use kernel::prelude::*;
+use kernel::property::{Metric, PropertyInfo, PropertyKind, Quiescence};
 use macros::Settings;
-use sim_core::kernel::port_spec::{MetricSpec, PortSpec, PropertySpec};
-use sim_core::kernel::prelude::*;
-use sim_core::kernel::property::{Metric, PropertyInfo, PropertyKind, Quiescence};
 
 use crate::registry::{Registry, RegistryEntry};
 

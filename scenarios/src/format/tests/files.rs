@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use sim_core::kernel::time::SimDuration;
+use kernel::time::SimDuration;
 
 use super::*;
 

@@ -1,8 +1,9 @@
 //! Tests that any input yields either a scenario or diagnostics with valid locations. The parser must never panic or
 //! produce huge messages.
 
-use super::*;
 use proptest::prelude::*;
+
+use super::*;
 
 /// Reads and validates `text`, then checks its diagnostics in every output format.
 fn assert_robust(text: &str) {

@@ -1,8 +1,9 @@
 //! Tests that valid scenarios are parsed correctly.
 
+use kernel::time::SimDuration;
+
 use super::*;
 use crate::format::MetricUnit;
-use sim_core::kernel::time::SimDuration;
 
 #[test]
 fn parses_first_example() {

@@ -2,20 +2,20 @@
 
 use std::ops::ControlFlow;
 
-use macros::Settings;
-use sim_core::kernel::prelude::*;
-use sim_core::kernel::property::{
+use kernel::port_spec::{PortSpec, PropertySpec};
+use kernel::prelude::*;
+use kernel::property::{
     CheckResult, Measurement, Metric, Moment, Observation, Property, RunEnd, Violation,
 };
-use sim_core::kernel::protocol_spec::{MetricLabels, Shorthand};
-use sim_core::kernel::settings::{Named, SpannedText};
+use kernel::protocol_spec::{MetricLabels, Shorthand};
+use kernel::settings::{Named, SpannedText};
+use macros::Settings;
 
 use super::{Fixture, REGISTRY};
 use crate::format::{NodeSet, Scenario, describe, read, render_diagnostic_line};
 use crate::registry::Registry;
 use crate::run::{RunOptions, Verdict, run};
 use crate::search::{Failure, ScenarioLoader, shrink};
-use sim_core::kernel::port_spec::{PortSpec, PropertySpec};
 
 #[derive(Clone, Debug, Settings)]
 struct Services {

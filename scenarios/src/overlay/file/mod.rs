@@ -12,9 +12,9 @@ pub(crate) mod row;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use sim_core::kernel::id::NodeId;
-use sim_core::kernel::overlay::Overlay;
-use sim_core::kernel::time::SimDuration;
+use kernel::id::NodeId;
+use kernel::overlay::Overlay;
+use kernel::time::SimDuration;
 
 use super::{TopologyError, check_link_limit};
 use crate::syntax::message_text::is_printable;

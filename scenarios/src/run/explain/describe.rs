@@ -1,7 +1,7 @@
 //! Formats trace events as steps of an explanation.
 
-use sim_core::kernel::id::NodeId;
-use sim_core::trace::{TraceEvent, TraceEventKind, text};
+use engine::trace::{TraceEvent, TraceEventKind, text};
+use kernel::id::NodeId;
 
 use super::super::assertions::ExplanationStep;
 use super::super::format_instant;

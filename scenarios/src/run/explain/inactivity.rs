@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use sim_core::kernel::id::NodeId;
-use sim_core::kernel::summary::node_list;
-use sim_core::trace::{TraceEvent, TraceEventKind};
+use engine::trace::{TraceEvent, TraceEventKind};
+use kernel::id::NodeId;
+use kernel::summary::node_list;
 
 use super::super::assertions::ExplanationStep;
 use super::{CausalHistory, LISTED_MAX, remote_receiver};

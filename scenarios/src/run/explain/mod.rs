@@ -27,10 +27,10 @@ mod warnings;
 
 use std::collections::BTreeSet;
 
-use sim_core::kernel::id::NodeId;
-use sim_core::kernel::time::SimTime;
-use sim_core::sim::{Action, FaultCount};
-use sim_core::trace::{Trace, TraceEvent, TraceEventKind, causes};
+use engine::sim::{Action, FaultCount};
+use engine::trace::{Trace, TraceEvent, TraceEventKind, causes};
+use kernel::id::NodeId;
+use kernel::time::SimTime;
 
 use super::assertions::{AssertionResult, ExplanationStep};
 use super::{format_instant, plan};

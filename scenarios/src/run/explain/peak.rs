@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use sim_core::kernel::id::NodeId;
-use sim_core::kernel::time::SimTime;
-use sim_core::trace::{TraceEvent, TraceEventKind, causes};
+use engine::trace::{TraceEvent, TraceEventKind, causes};
+use kernel::id::NodeId;
+use kernel::time::SimTime;
 
 use super::super::assertions::ExplanationStep;
 use super::super::format_instant;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use sim_core::trace::{TraceEvent, TraceEventKind};
+use engine::trace::{TraceEvent, TraceEventKind};
 
 use super::CausalHistory;
 use crate::run::ExplanationStep;

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use sim_core::kernel::id::NodeId;
-use sim_core::trace::{TraceEvent, TraceEventKind};
+use engine::trace::{TraceEvent, TraceEventKind};
+use kernel::id::NodeId;
 
 use super::super::assertions::ExplanationStep;
 use super::super::format_instant;

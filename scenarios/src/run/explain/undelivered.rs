@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use sim_core::kernel::id::NodeId;
-use sim_core::kernel::time::SimTime;
-use sim_core::trace::{DropReason, StringId, TraceEvent, TraceEventKind};
+use engine::trace::{DropReason, StringId, TraceEvent, TraceEventKind};
+use kernel::id::NodeId;
+use kernel::time::SimTime;
 
 use super::super::assertions::ExplanationStep;
 use super::super::format_instant;

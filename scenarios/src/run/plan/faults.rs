@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use sim_core::kernel::id::NodeId;
-use sim_core::kernel::random::{Delay, DrawKey, Draws, Purpose, Sampler};
-use sim_core::kernel::time::SimDuration;
-use sim_core::sim::{self, Action, DiskFault, NetworkPartition, NodeBitSet};
-use spec::byzantine;
+use base::byzantine;
+use engine::sim::{self, Action, DiskFault, NetworkPartition, NodeBitSet};
+use kernel::id::NodeId;
+use kernel::random::{Delay, DrawKey, Draws, Purpose, Sampler};
+use kernel::time::SimDuration;
 
 use super::{count_equal, draw_key, to_u32};
 use crate::format::{

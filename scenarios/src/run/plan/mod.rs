@@ -6,13 +6,13 @@ mod partitions;
 
 use std::collections::BTreeSet;
 
-use sim_core::kernel::canonical::StableHasher;
-use sim_core::kernel::id::NodeId;
-use sim_core::kernel::random::{Delay, DrawKey, Purpose};
-use sim_core::kernel::time::SimDuration;
-use sim_core::sim::{
+use engine::sim::{
     self, Action, Interleaving, InterleavingStep, Limits, Repeat, ScriptedTimers, Setup, SimOutcome,
 };
+use kernel::canonical::StableHasher;
+use kernel::id::NodeId;
+use kernel::random::{Delay, DrawKey, Purpose};
+use kernel::time::SimDuration;
 
 use super::FaultReport;
 use crate::engine_builder::ScheduledJob;

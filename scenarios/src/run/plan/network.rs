@@ -3,13 +3,13 @@
 use std::fmt::Display;
 use std::sync::Arc;
 
-use sim_core::kernel::id::NodeId;
-use sim_core::kernel::random::{Delay, DrawKey, Purpose};
-use sim_core::kernel::time::SimDuration;
-use sim_core::sim::{
+use engine::sim::{
     self, Bandwidth, ChannelFaultNumbers, Distances, MessageScript, PartialSynchrony,
     RecordedChannel,
 };
+use kernel::id::NodeId;
+use kernel::random::{Delay, DrawKey, Purpose};
+use kernel::time::SimDuration;
 
 use super::super::FaultReport;
 use super::{count_equal, draw_key, to_u32};

@@ -1,7 +1,7 @@
 //! The node groups of network partitions, for display in the trace viewer.
 
-use sim_core::kernel::id::NodeId;
-use sim_core::sim::{Action, NetworkPartition};
+use engine::sim::{Action, NetworkPartition};
+use kernel::id::NodeId;
 
 use super::faults::plan_faults;
 use crate::format::Scenario;

@@ -3,10 +3,10 @@
 //! Event IDs and timestamps grow slowly, so they are delta-encoded against the previous event. Most deltas take one or
 //! two bytes. Deltas use wrapping arithmetic, so any pair of values can be encoded.
 
+use engine::trace::{EVENTS_PER_CHUNK, StringId, Trace, TraceEvent, TraceEventKind};
+use kernel::id::NodeId;
+use kernel::time::SimTime;
 use serde::{Deserialize, Serialize};
-use sim_core::kernel::id::NodeId;
-use sim_core::kernel::time::SimTime;
-use sim_core::trace::{EVENTS_PER_CHUNK, StringId, Trace, TraceEvent, TraceEventKind};
 
 /// A delta-encoded event.
 #[derive(Serialize, Deserialize)]

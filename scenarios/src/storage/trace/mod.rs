@@ -19,9 +19,9 @@ mod write;
 
 use std::io;
 
+use engine::trace::MODEL_VERSION;
+use engine::trace::frame::FrameFormat;
 use serde::{Deserialize, Serialize};
-use sim_core::trace::MODEL_VERSION;
-use sim_core::trace::frame::FrameFormat;
 
 use crate::format::Scenario;
 use crate::run::fault_names;

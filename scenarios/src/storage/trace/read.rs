@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::io::Read;
 
-use sim_core::trace::frame::FrameRead;
-use sim_core::trace::{StringId, Trace};
+use engine::trace::frame::FrameRead;
+use engine::trace::{StringId, Trace};
 
 use super::{
     CHUNK, FOOTER, FRAMES, HEADER, LOADED_EVENTS_MAX, MAGIC, TraceError, TraceFooter, TraceHeader,

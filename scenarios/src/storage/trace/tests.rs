@@ -2,13 +2,13 @@
 
 use std::io::{self, Write};
 
-use proptest::collection::vec;
-use proptest::prelude::*;
-use sim_core::kernel::id::NodeId;
-use sim_core::kernel::time::{SimDuration, SimTime};
-use sim_core::trace::{
+use engine::trace::{
     DropReason, EVENTS_PER_CHUNK, StringId, Trace, TraceEvent, TraceEventKind, TraceSink,
 };
+use kernel::id::NodeId;
+use kernel::time::{SimDuration, SimTime};
+use proptest::collection::vec;
+use proptest::prelude::*;
 
 use super::{CHUNK, FRAMES, LoadedTrace, TraceError, TraceHeader, TraceReader, TraceWriter};
 
@@ -374,7 +374,7 @@ proptest! {
         let file = [&bytes[..end], &chunk, &bytes[end..]].concat();
         if let Ok(loaded) = read(&file) {
             for record in &loaded.trace.events {
-                let _ = sim_core::trace::text::line(&loaded.trace, record).to_string();
+                let _ = engine::trace::text::line(&loaded.trace, record).to_string();
             }
         }
     }

@@ -3,8 +3,8 @@
 use std::io::{self, Write};
 use std::ops::ControlFlow;
 
+use engine::trace::{EVENTS_PER_CHUNK, Trace, TraceEvent, TraceSink};
 use serde::Serialize;
-use sim_core::trace::{EVENTS_PER_CHUNK, Trace, TraceEvent, TraceSink};
 
 use super::chunk::ChunkEncoder;
 use super::{CHUNK, FOOTER, FRAMES, HEADER, MAGIC, TraceFooter, TraceHeader, VERSION};

@@ -1,8 +1,8 @@
 //! Sweep metadata.
 
+use engine::trace::MODEL_VERSION;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
-use sim_core::trace::MODEL_VERSION;
 
 use crate::format::{Amount, Dimension, Scenario, Statistic, Value};
 use crate::metrics::MESSAGES_PER_REQUEST;

@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use sim_core::kernel::histogram::Histogram;
-use sim_core::kernel::property::{CheckResult, RunEnd, Violation};
-use sim_core::kernel::summary::{node_list, pluralize};
+use kernel::histogram::Histogram;
+use kernel::property::{CheckResult, RunEnd, Violation};
+use kernel::summary::{node_list, pluralize};
 
 use super::history::{Call, History};
 use crate::maelstrom::{Operation, Reply};

@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::{self, Display};
 
-use sim_core::kernel::id::NodeId;
-use sim_core::kernel::property::{Moment, Observation, Violation};
-use sim_core::kernel::time::SimTime;
+use kernel::id::NodeId;
+use kernel::property::{Moment, Observation, Violation};
+use kernel::time::SimTime;
 
 use crate::maelstrom::outcome::{KEY_DOES_NOT_EXIST, PRECONDITION_FAILED};
 use crate::maelstrom::{MaelstromPort, Operation, Outcome, Reply};

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use sim_core::kernel::property::{CheckResult, RunEnd, Violation};
+use kernel::property::{CheckResult, RunEnd, Violation};
 
 use super::history::{Call, History};
 use crate::maelstrom::{Operation, Reply};

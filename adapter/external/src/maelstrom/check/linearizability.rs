@@ -3,12 +3,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use base::linearizability::SequentialSpec;
+use base::linearizability::{self as search, Response, STEPS, STEPS_PER_CALL, Verdict};
+use kernel::property::{CheckResult, RunEnd, Violation};
+use kernel::summary::summary;
+use kernel::time::LocalTime;
 use macros::payload;
-use sim_core::kernel::property::{CheckResult, RunEnd, Violation};
-use sim_core::kernel::summary::summary;
-use sim_core::kernel::time::LocalTime;
-use spec::linearizability::SequentialSpec;
-use spec::linearizability::{self as search, Response, STEPS, STEPS_PER_CALL, Verdict};
 
 use super::history::{Call, History};
 use super::transactions::{self, Isolation};

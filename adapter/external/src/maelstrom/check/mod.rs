@@ -11,10 +11,10 @@ mod transactions;
 use std::collections::BTreeMap;
 use std::hash::{Hash, Hasher};
 
-use sim_core::kernel::canonical::digest;
-use sim_core::kernel::histogram::Histogram;
-use sim_core::kernel::port_spec::{MetricSpec, PropertySpec};
-use sim_core::kernel::property::{
+use kernel::canonical::digest;
+use kernel::histogram::Histogram;
+use kernel::port_spec::{MetricSpec, PropertySpec};
+use kernel::property::{
     CheckResult, Measurement, Metric, Moment, Observation, Property, PropertyInfo, PropertyKind,
     RunEnd, Violation, Windowing,
 };

@@ -1,9 +1,9 @@
 //! Tests of the checkers on small histories.
 
-use sim_core::kernel::canonical::StableHasher;
-use sim_core::kernel::id::NodeId;
-use sim_core::kernel::property::Disruptions;
-use sim_core::kernel::time::{SimDuration, SimTime};
+use kernel::canonical::StableHasher;
+use kernel::id::NodeId;
+use kernel::property::Disruptions;
+use kernel::time::{SimDuration, SimTime};
 
 use super::*;
 use crate::maelstrom::{MicroOp, Operation};

@@ -7,9 +7,9 @@
 
 use std::collections::BTreeMap;
 
+use kernel::property::{CheckResult, Violation};
 use petgraph::algo::{astar, kosaraju_scc};
 use petgraph::graph::{DiGraph, NodeIndex};
-use sim_core::kernel::property::{CheckResult, Violation};
 
 use super::history::{Call, History};
 use crate::maelstrom::{MicroOp, Operation, Reply};

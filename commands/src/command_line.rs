@@ -1,0 +1,525 @@
+//! Parses the command line and dispatches it to a subcommand.
+
+use std::path::Path;
+use std::process::exit;
+use std::sync::LazyLock;
+
+use clap::error::{ContextKind, ContextValue, ErrorKind};
+use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
+use engine::trace::MODEL_VERSION;
+use scenarios::registry::Registry;
+
+use crate::commands;
+use crate::commands::check::CheckArgs;
+use crate::commands::check_history::CheckHistoryArgs;
+use crate::commands::diff::DiffArgs;
+use crate::commands::explain::ExplainArgs;
+use crate::commands::explore::ExploreArgs;
+use crate::commands::export::ExportArgs;
+use crate::commands::list::ListArgs;
+use crate::commands::maelstrom::MaelstromArgs;
+use crate::commands::merge::MergeArgs;
+use crate::commands::new::NewCommand;
+use crate::commands::plot::PlotArgs;
+use crate::commands::run::RunArgs;
+use crate::commands::sweep::SweepArgs;
+use crate::commands::trace::TraceArgs;
+use crate::commands::udp::UdpCommand;
+use crate::commands::validate::ValidateArgs;
+use crate::commands::view::ViewArgs;
+use crate::error::Error;
+use crate::exit::Exit;
+use crate::output::console::{ColorChoice, Console};
+use crate::panics;
+use crate::saved::bundle::verify_bundle;
+
+/// Deterministic simulation testing for distributed systems.
+#[derive(Debug, Parser)]
+#[command(
+    name = "stormglass",
+    bin_name = "stormglass",
+    version = version(),
+    arg_required_else_help = true,
+    infer_subcommands = false,
+    max_term_width = 100
+)]
+#[command(after_help = "\
+Exit codes:
+  0  all assertions held            5  a protocol panicked
+  1  an assertion was violated      6  nondeterminism
+  2  invalid usage or scenario     70  internal error
+  3  inconclusive                  74  I/O error
+  4  nothing to run               130  interrupted (143 for SIGTERM)
+
+To get started, run `stormglass new scenario NAME` and then `stormglass run NAME.ron`.")]
+struct Cli {
+    /// Subcommand
+    #[command(subcommand)]
+    command: Command,
+    /// When to use colors: auto (on a terminal, unless `NO_COLOR` is set), always, never
+    #[arg(long, global = true, value_name = "WHEN", default_value = "auto")]
+    #[arg(
+        hide_possible_values = true,
+        hide_default_value = true,
+        display_order = 900
+    )]
+    color: ColorChoice,
+    /// Suppress notes and progress on standard error
+    #[arg(short, long, global = true, display_order = 901)]
+    quiet: bool,
+    /// Allow a scenario from a bundle to start its external program
+    #[arg(long, global = true, hide = true)]
+    allow_programs: bool,
+}
+
+/// The sections of `--help`, with their subcommands.
+const COMMAND_GROUPS: [(&str, &[&str]); 4] = [
+    ("Main commands", &["new", "run", "sweep", "udp"]),
+    (
+        "Find failures",
+        &["check", "explore", "maelstrom", "check-history"],
+    ),
+    (
+        "Inspect results",
+        &[
+            "explain", "view", "trace", "diff", "plot", "export", "merge",
+        ],
+    ),
+    ("Other commands", &["list", "validate", "completions"]),
+];
+
+/// Returns the command line with grouped subcommands in its help. clap itself can list them only under one heading.
+fn command() -> clap::Command {
+    let command = Cli::command();
+    let (heading, literal) = (
+        command.get_styles().get_header(),
+        command.get_styles().get_literal(),
+    );
+    let mut groups = String::new();
+    for (title, names) in COMMAND_GROUPS {
+        groups += &format!("{heading}{title}:{heading:#}\n");
+        for name in names {
+            let about = command
+                .find_subcommand(name)
+                .and_then(clap::Command::get_about);
+            let about = about.expect("each grouped subcommand should exist");
+            groups += &format!("  {literal}{name:13}{literal:#}  {about}\n");
+        }
+        groups.push('\n');
+    }
+    let template = format!(
+        "{{about}}\n\n{{usage-heading}} {{usage}}\n\n{groups}{heading}Options:{heading:#}\n{{options}}{{after-help}}"
+    );
+    command.help_template(template)
+}
+
+/// Subcommand names that users may try by mistake, each with a hint about the correct command.
+const COMMAND_HINTS: &[(&str, &str)] = &[
+    (
+        "show",
+        "`stormglass explain latest` prints the report of a saved run",
+    ),
+    (
+        "shrink",
+        "`stormglass check --shrink RUN` shrinks the failure of a saved run",
+    ),
+    (
+        "bundle",
+        "`stormglass export RUN --to bundle` packages a run as one file",
+    ),
+    ("keygen", "use `stormglass udp keygen DIR -n COUNT`"),
+    (
+        "replay",
+        "`stormglass udp replay RUN` replays a UDP run, and `stormglass run FILE --seed N` repeats a simulation",
+    ),
+    (
+        "compare",
+        "`stormglass sweep A.ron B.ron --plot compare.svg` compares scenarios",
+    ),
+    (
+        "report",
+        "`stormglass view` writes the report of a sweep or of a directory of runs",
+    ),
+    (
+        "fuzz",
+        "`stormglass check FILE --chaos` searches for failures",
+    ),
+    (
+        "search",
+        "`stormglass check FILE` searches for failures, and `stormglass explain WORD` searches the reference",
+    ),
+    (
+        "snapshot",
+        "`stormglass run FILE --snapshot`, or `--update-snapshots`",
+    ),
+    ("bench", "`stormglass sweep FILE -s n=4,8,16`"),
+    (
+        "visualize",
+        "`stormglass view` shows a run, and `stormglass plot` plots a sweep",
+    ),
+    ("judge", "use `stormglass check-history FILE`"),
+    (
+        "test",
+        "`stormglass run FILE` runs a scenario once, and `stormglass check FILE` searches for failures",
+    ),
+    ("simulate", "`stormglass run FILE`"),
+    (
+        "why",
+        "`stormglass explain latest` explains the latest run, and `stormglass explain latest#9` explains one event",
+    ),
+    ("open", "`stormglass view --open`"),
+    (
+        "draw",
+        "`stormglass view` shows a run in the trace viewer, and `stormglass plot` plots the results of sweeps",
+    ),
+    ("log", "`stormglass trace`"),
+    (
+        "serve",
+        "`stormglass udp run FILE` runs a scenario over real sockets, and `stormglass udp node` runs one node",
+    ),
+    ("deploy", "`stormglass udp node`"),
+    ("lint", "`stormglass validate FILE`"),
+    (
+        "init",
+        "`stormglass new scenario NAME`, or `stormglass new protocol NAME`",
+    ),
+    (
+        "create",
+        "`stormglass new scenario NAME`, or `stormglass new protocol NAME`",
+    ),
+];
+
+/// Flags that users may try by mistake, each with a hint about the correct usage.
+const FLAG_HINTS: &[(&str, &str, &str)] = &[
+    (
+        "sweep",
+        "--output",
+        "`--plot FILE` saves a chart, and `--runs-dir DIR` sets the directory of the results",
+    ),
+    (
+        "run",
+        "--udp",
+        "`stormglass udp run FILE` runs a scenario over UDP",
+    ),
+    ("plot", "--services", "use `--graph`"),
+    ("run", "--format", "`--json` prints the result as JSON"),
+    (
+        "run",
+        "--verbose",
+        "`stormglass trace latest` prints every event of the last run",
+    ),
+    ("check", "--runs", "`--seeds N` sets the number of runs"),
+    (
+        "sweep",
+        "--runs",
+        "`--seeds N` sets the number of runs per point",
+    ),
+    (
+        "sweep",
+        "--metric",
+        "`--measure METRIC` adds a metric, and `-y METRIC` plots it",
+    ),
+    (
+        "run",
+        "-s",
+        "`-p n=5` sets a parameter; `stormglass sweep FILE -s n=4,8` runs it with several values",
+    ),
+    (
+        "trace",
+        "--format",
+        "`trace` prints text; use `stormglass export RUN --to jsonl` (or csv, mermaid, ..) for machine-readable output",
+    ),
+    (
+        "plot",
+        "--causes-of",
+        "`stormglass export RUN --to svg --causes-of 9` draws the causal history of an event",
+    ),
+    (
+        "view",
+        "--to",
+        "`view` writes HTML; use `stormglass export RUN --to svg` (or png, mermaid, ..) for other formats",
+    ),
+];
+
+/// Prints a usage error, with a hint if there is one, and exits.
+fn exit_with_error(mut error: clap::Error, registry: &Registry) -> ! {
+    let command = match error.get(ContextKind::InvalidSubcommand) {
+        Some(ContextValue::String(command)) => command.as_str(),
+        _ => "",
+    };
+    let invoked = invoked_command();
+    let text = |kind| match error.get(kind) {
+        Some(ContextValue::String(text)) => text.as_str(),
+        _ => "",
+    };
+    let (flag, value) = (
+        text(ContextKind::InvalidArg),
+        text(ContextKind::InvalidValue),
+    );
+    let matches_flag = |(command, mistaken_flag, _): &&(&str, &str, &str)| {
+        invoked.get_name() == *command && flag == *mistaken_flag
+    };
+    if let Some((.., hint)) = FLAG_HINTS.iter().find(matches_flag) {
+        exit_with_message(hint);
+    }
+    if flag.starts_with("--trace <") && value.contains(['.', '/']) {
+        exit_with_message(
+            "`--trace` takes a level; every run is saved, and `stormglass export --to jsonl -o FILE` writes its trace",
+        );
+    }
+    if flag.starts_with("--to") {
+        match value {
+            "html" => exit_with_message("`stormglass view RUN` writes the HTML trace viewer"),
+            "text" | "txt" => exit_with_message("`stormglass trace RUN` prints a run as text"),
+            "zip" => {
+                exit_with_message("`stormglass export RUN --to bundle` writes a run into one file")
+            }
+            _ => (),
+        }
+    }
+    if let Some((_, hint)) = COMMAND_HINTS.iter().find(|(name, _)| *name == command) {
+        exit_with_message(&format!("unknown command `{command}`: {hint}"));
+    }
+    if Cli::try_parse_from(["stormglass", "list", command]).is_ok() {
+        exit_with_message(&format!(
+            "unknown command `{command}`: use `stormglass list {command}`"
+        ));
+    }
+    if error.kind() == ErrorKind::UnknownArgument && flag.starts_with("--") {
+        let takes_scenario = ["run", "check", "sweep", "explore"].contains(&invoked.get_name());
+        if let Some(path) = scenario_field(&flag[2..], registry).filter(|_| takes_scenario) {
+            exit_with_message(&format!(
+                "unknown option `{flag}`: if the scenario has a parameter for `{path}`, use `-p NAME=VALUE`; otherwise use `--set {path}=VALUE`"
+            ));
+        }
+    }
+    let alternatives = match error.kind() {
+        ErrorKind::InvalidSubcommand => "Commands:\n{subcommands}",
+        ErrorKind::UnknownArgument => "{all-args}",
+        _ => error.exit(),
+    };
+    // Clap suggests passing an unknown option as a value, which is rarely the intended fix.
+    error.remove(ContextKind::Suggested);
+    if !is_typo(&error) {
+        error.remove(ContextKind::SuggestedArg);
+        error.remove(ContextKind::SuggestedSubcommand);
+        let template = format!("{{usage-heading}} {{usage}}\n\n{alternatives}{{after-help}}");
+        let help = invoked.help_template(template).render_help();
+        error.insert(ContextKind::Usage, ContextValue::StyledStr(help));
+    }
+    error.exit()
+}
+
+/// Returns the innermost subcommand that the arguments of the process name.
+fn invoked_command() -> clap::Command {
+    let mut command = Cli::command();
+    command.build();
+    for argument in std::env::args_os().skip(1) {
+        if let Some(subcommand) = command.find_subcommand(argument) {
+            command = subcommand.clone();
+        }
+    }
+    command
+}
+
+/// Returns whether clap suggests a name that is almost the unknown one. It also suggests unrelated names.
+fn is_typo(error: &clap::Error) -> bool {
+    let text = |kinds: [ContextKind; 2]| {
+        let value = kinds.into_iter().find_map(|kind| error.get(kind))?;
+        Some(value.to_string().replace('-', ""))
+    };
+    let unknown = text([ContextKind::InvalidArg, ContextKind::InvalidSubcommand]);
+    let suggested = text([ContextKind::SuggestedArg, ContextKind::SuggestedSubcommand]);
+    unknown.zip(suggested).is_some_and(|(unknown, suggested)| {
+        suggested.contains(&unknown)
+            || strsim::damerau_levenshtein(&unknown, &suggested) <= 1 + unknown.len() / 6
+    })
+}
+
+/// Returns the path of the scenario's field or network setting with this name.
+fn scenario_field(name: &str, registry: &Registry) -> Option<String> {
+    let fields = scenarios::format::describe(registry.entries());
+    let paths = [name.to_owned(), format!("network.{name}")];
+    paths.into_iter().find(|path| {
+        fields
+            .iter()
+            .any(|it| it.path == format!("scenario.{path}"))
+    })
+}
+
+fn exit_with_message(message: &str) -> ! {
+    let out = Console::new(ColorChoice::Auto, false);
+    exit(out.report(Error::usage(message)).code())
+}
+
+/// Returns the program version and the model version. Builds with the same model version produce identical runs.
+pub fn version() -> &'static str {
+    static VERSION: LazyLock<String> = LazyLock::new(|| {
+        format!(
+            "{} (model version {MODEL_VERSION})",
+            env!("CARGO_PKG_VERSION")
+        )
+    });
+    &VERSION
+}
+
+/// The subcommands.
+#[derive(Debug, Subcommand)]
+enum Command {
+    /// Run scenarios, check their assertions and snapshots, and explain any violation
+    #[command(
+        arg_required_else_help = true,
+        after_help = "\
+See also:
+  stormglass udp run    runs the scenario over real sockets
+  stormglass sweep      varies a parameter and plots the results
+  stormglass trace      prints the events of a run, and `stormglass export` writes them to a file"
+    )]
+    Run(RunArgs),
+    /// Search for failures over many seeds and random faults, and shrink each failure
+    #[command(arg_required_else_help = true)]
+    Check(CheckArgs),
+    /// Check every order of messages, timers and faults in a small scenario, within bounds
+    #[command(arg_required_else_help = true)]
+    Explore(ExploreArgs),
+    /// Test a program that speaks Maelstrom's protocol, in any language, in virtual time
+    #[command(arg_required_else_help = true)]
+    Maelstrom(MaelstromArgs),
+    /// Vary parameters, and compare and plot metrics such as message complexity
+    #[command(arg_required_else_help = true)]
+    Sweep(SweepArgs),
+    /// Merge the shards of a sweep or a search
+    #[command(arg_required_else_help = true)]
+    Merge(MergeArgs),
+    /// Plot a saved sweep, or the metrics of a run
+    #[command(arg_required_else_help = true)]
+    Plot(PlotArgs),
+    /// Validate scenario files without running them
+    #[command(arg_required_else_help = true)]
+    Validate(ValidateArgs),
+    /// List the available protocols, properties, faults, metrics and scenarios
+    #[command(arg_required_else_help = true)]
+    List(ListArgs),
+    /// Explain a run, an event or an error code, or search the reference
+    #[command(arg_required_else_help = true)]
+    Explain(ExplainArgs),
+    /// Check a recorded operation history (Jepsen, Porcupine) for linearizability
+    #[command(arg_required_else_help = true)]
+    #[command(name = "check-history")]
+    CheckHistory(CheckHistoryArgs),
+    /// Write an HTML page: the trace viewer for a run, or the charts of sweeps
+    View(ViewArgs),
+    /// Find the first event at which two runs diverge
+    #[command(arg_required_else_help = true)]
+    Diff(DiffArgs),
+    /// Export a run as a bundle, image, diagram, timeline, packet capture or table
+    #[command(arg_required_else_help = true)]
+    Export(ExportArgs),
+    /// Print the trace of a run
+    Trace(TraceArgs),
+    /// Run the same protocols over real UDP sockets
+    #[command(subcommand, arg_required_else_help = true)]
+    Udp(UdpCommand),
+    /// Create a scenario or a protocol crate from a template
+    #[command(subcommand)]
+    New(NewCommand),
+    /// Print a completion script for a shell
+    Completions {
+        /// Target shell
+        shell: clap_complete::Shell,
+    },
+}
+
+/// Parses the arguments of the process, runs the command and exits.
+pub fn parse_and_run(registry: &Registry) -> ! {
+    let cli = command()
+        .try_get_matches()
+        .and_then(|it| Cli::from_arg_matches(&it));
+    let cli = cli.unwrap_or_else(|error| exit_with_error(error, registry));
+    let out = Console::new(cli.color, cli.quiet);
+    let mut registry = registry.clone();
+    registry.allows_bundled_programs |= cli.allow_programs;
+    let code = panics::catch_internal_errors(out, || {
+        run_command(out, &registry, &cli.command).unwrap_or_else(|error| out.report(error))
+    });
+    exit(code.code())
+}
+
+/// Returns the saved runs that a command reads, as pairs of `--runs-dir` and run name.
+fn stored_runs(command: &Command) -> Vec<(&Path, &str)> {
+    let (root, runs): (&Path, Vec<&str>) = match command {
+        Command::Trace(args) => (&args.runs_dir, vec![&args.run]),
+        Command::Export(args) => (&args.runs, vec![&args.run]),
+        Command::Diff(args) => (&args.runs_dir, vec![&args.first, &args.second]),
+        Command::View(args) => (&args.runs, args.run.iter().map(String::as_str).collect()),
+        Command::Explore(args) => (
+            &args.runs_dir,
+            args.from.iter().map(|(run, _)| run.as_str()).collect(),
+        ),
+        Command::Explain(args) => {
+            let run = args
+                .query
+                .rsplit_once('#')
+                .map_or(&*args.query, |(run, _)| run);
+            (&args.runs_dir, vec![run])
+        }
+        _ => return Vec::new(),
+    };
+    runs.into_iter().map(|run| (root, run)).collect()
+}
+
+fn run_command(out: Console, registry: &Registry, command: &Command) -> Result<Exit, Error> {
+    for (root, run) in stored_runs(command) {
+        verify_bundle(out, registry, root, run);
+    }
+    match command {
+        Command::Run(args) => commands::run::run(out, registry, args),
+        Command::Check(args) => commands::check::check(out, registry, args),
+        Command::Explore(args) => commands::explore::explore(out, registry, args),
+        Command::Maelstrom(args) => commands::maelstrom::maelstrom(out, registry, args),
+        Command::Sweep(args) => commands::sweep::sweep(out, registry, args),
+        Command::Merge(args) => commands::merge::merge(out, args),
+        Command::Plot(args) => commands::plot::plot(out, registry, args),
+        Command::Validate(args) => commands::validate::validate(out, registry, args),
+        Command::List(args) => commands::list::list(out, registry, args),
+        Command::Explain(args) => commands::explain::explain(out, registry, args),
+        Command::CheckHistory(args) => commands::check_history::check_history(out, args),
+        Command::View(args) => commands::view::view(out, registry, args),
+        Command::Diff(args) => commands::diff::diff(out, registry, args),
+        Command::Export(args) => {
+            commands::export::export(out.exiting_on_closed_pipe(), registry, args)
+        }
+        Command::Trace(args) => {
+            commands::trace::trace(out.exiting_on_closed_pipe(), registry, args)
+        }
+        Command::Udp(command) => commands::udp::udp(out, registry, command),
+        Command::New(kind) => commands::new::new(out, registry, kind),
+        Command::Completions { shell } => {
+            let mut script = Vec::new();
+            clap_complete::generate(*shell, &mut Cli::command(), "stormglass", &mut script);
+            out.print(String::from_utf8_lossy(&script));
+            Ok(Exit::Success)
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn help_lists_every_command_once() {
+        command().debug_assert();
+        let mut listed: Vec<&str> = COMMAND_GROUPS
+            .iter()
+            .flat_map(|(_, names)| *names)
+            .copied()
+            .collect();
+        let cli = Cli::command();
+        let mut all: Vec<&str> = cli.get_subcommands().map(clap::Command::get_name).collect();
+        listed.sort();
+        all.sort();
+        assert_eq!(listed, all);
+        assert!(COMMAND_HINTS.iter().all(|(name, _)| !all.contains(name)));
+    }
+}

@@ -1,0 +1,101 @@
+//! `stormglass diff`: finds where two runs diverge.
+
+use std::path::PathBuf;
+
+use clap::Args;
+use engine::trace::{Trace, TraceEvent, first_difference};
+use kernel::id::NodeId;
+use scenarios::registry::Registry;
+
+use crate::error::Error;
+use crate::exit::Exit;
+use crate::output::console::{Console, Style, sanitize};
+use crate::output::event::format_event;
+use crate::saved::viewer::{LoadedRun, load_run};
+use crate::shell::{program_name, shell_quote};
+
+/// Arguments of `stormglass diff`.
+#[derive(Clone, Debug, Args)]
+pub struct DiffArgs {
+    /// A run directory, or `latest`
+    pub first: String,
+    /// The second run
+    pub second: String,
+    /// Directory in which runs are saved
+    #[arg(long = "runs-dir", value_name = "DIR", default_value = "runs")]
+    pub runs_dir: PathBuf,
+}
+
+/// Prints the first event at which two runs differ, ignoring timing. Exits with code 1 if the runs differ, even if
+/// only in their timing.
+pub fn diff(out: Console, registry: &Registry, args: &DiffArgs) -> Result<Exit, Error> {
+    let load = |run| load_run(out, registry, &args.runs_dir, run).map(|(loaded_run, _)| loaded_run);
+    let (first, second) = (load(&args.first)?, load(&args.second)?);
+    let traces = [&first.playback.trace, &second.playback.trace];
+    let mut text = format!(
+        "{}\n{}\n\n",
+        format_title(out, &first),
+        format_title(out, &second)
+    );
+    text.push_str(&match first_difference(traces[0], traces[1]) {
+        None if traces[0] == traces[1] => "the runs are the same\n".to_owned(),
+        None => "every node has the same events in both runs; only the times differ\n".to_owned(),
+        Some(pair) => format_difference(out, traces, pair, [&args.first, &args.second]),
+    });
+    out.print(text);
+    Ok(match traces[0] == traces[1] {
+        true => Exit::Success,
+        false => Exit::Violated,
+    })
+}
+
+fn format_title(out: Console, loaded_run: &LoadedRun) -> String {
+    let word =
+        |name: &str| sanitize(loaded_run.result[name].as_str().unwrap_or_default()).into_owned();
+    let variant = match loaded_run.result["variant"].as_str() {
+        Some(variant) => format!("/{}", sanitize(variant)),
+        None => String::new(),
+    };
+    let name = out.style(Style::Bold, format!("{}{variant}", word("scenario")));
+    format!(
+        "{name}   seed {}   {}",
+        loaded_run.result["seed"],
+        word("verdict")
+    )
+}
+
+/// Describes both runs at the point of divergence.
+fn format_difference(
+    out: Console,
+    traces: [&Trace; 2],
+    pair: [Option<&TraceEvent>; 2],
+    runs: [&str; 2],
+) -> String {
+    let node = pair.iter().flatten().map(|event| event.node).next();
+    let location = match node {
+        Some(node) if node != NodeId::ALL => format!("node {}", node.0),
+        _ => "a cluster-wide fault".to_owned(),
+    };
+    let mut text = format!("the first difference is at {location}, times in ms\n");
+    for ((word, trace), event) in ["first ", "second"].into_iter().zip(traces).zip(pair) {
+        text.push_str(&match event {
+            Some(event) => format!(
+                "{word} {:>6} {}\n",
+                event.id,
+                format_event(out, trace, event)
+            ),
+            None => format!("{word}        no further events\n"),
+        });
+    }
+    for (run, event) in runs.into_iter().zip(pair) {
+        if let Some(event) = event {
+            text.push_str(&format!(
+                "explain    {} explain {}#{}\n",
+                program_name(),
+                shell_quote(run),
+                event.id
+            ));
+        }
+    }
+    text
+}

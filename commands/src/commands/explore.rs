@@ -1,0 +1,370 @@
+//! `stormglass explore`: checks every execution of a small scenario within bounds.
+
+use std::fmt::Write;
+use std::ops::ControlFlow;
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
+
+use clap::Args;
+use engine::sim::{Bounds, Exploration, ExplorationEnd, ExplorationProgress};
+use kernel::summary::pluralize;
+use kernel::time::SimDuration;
+use scenarios::format::{Scenario, Sources, format_size, format_size_rounded};
+use scenarios::registry::Registry;
+use scenarios::run::Verdict;
+use scenarios::search::{
+    ExploredScenario, ExploredStatus, ScenarioLoader, default_bounds, explore as explore_scenario,
+};
+use scenarios::storage::run_directory;
+
+use crate::args::{OverrideArgs, parse_duration, parse_size};
+use crate::error::Error;
+use crate::exit::Exit;
+use crate::files;
+use crate::interrupt;
+use crate::output::console::{Console, Style};
+use crate::output::progress::Progress;
+use crate::output::run_report::format_params;
+use crate::plan::{PlannedRun, plan_runs, print_diagnostic};
+use crate::runner::RunnerArgs;
+use crate::runner::minimize::{failures_dir, print_and_run, save_and_run};
+
+/// Arguments of `stormglass explore`.
+#[derive(Clone, Debug, Args)]
+#[command(after_help = "\
+Each bound limits one execution, over all nodes. The bounds replace the scenario's faults and all
+of its times. With --from, the default for each bound except --timers is 0, and the scenario
+cannot be changed: pass --set to `run` instead. `expect_violation` is ignored.")]
+pub struct ExploreArgs {
+    /// A scenario file
+    #[arg(value_name = "FILE", required_unless_present = "from")]
+    pub file: Option<PathBuf>,
+    /// Start after an event of a saved run, such as `latest#120`
+    #[arg(long, value_name = "RUN#EVENT", value_parser = parse_start)]
+    #[arg(conflicts_with_all = ["file", "params", "set", "without", "seed", "variant", "all_variants"])]
+    pub from: Option<(String, u64)>,
+    /// Maximum number of crashes [default: as many as in the scenario]
+    #[arg(long, value_name = "N")]
+    pub crashes: Option<u8>,
+    /// Maximum number of restarts [default: as many as in the scenario]
+    #[arg(long, value_name = "N")]
+    pub restarts: Option<u8>,
+    /// Maximum number of lost messages [default: 1 if the scenario loses messages, otherwise 0]
+    #[arg(long, value_name = "N")]
+    pub losses: Option<u8>,
+    /// Maximum number of duplicated messages [default: 1 if the scenario duplicates messages, otherwise 0]
+    #[arg(long, value_name = "N")]
+    pub duplicates: Option<u8>,
+    /// Maximum number of timer firings [default: 2]
+    #[arg(long, value_name = "N")]
+    pub timers: Option<u8>,
+    /// Time limit for the whole command: `--for 60s`
+    #[arg(long = "for", value_name = "TIME", value_parser = parse_duration)]
+    pub time_limit: Option<SimDuration>,
+    /// Limit on the estimated memory use [default: the scenario's `stop.memory`]
+    #[arg(long, value_name = "SIZE", value_parser = parse_size)]
+    pub memory: Option<u64>,
+    /// Overrides
+    #[command(flatten)]
+    pub overrides: OverrideArgs,
+    /// Directory for counterexamples [default: the directory of the scenario]
+    #[arg(short = 'o', long = "output", value_name = "DIR")]
+    pub output_dir: Option<PathBuf>,
+    /// Directory in which runs are saved
+    #[arg(long = "runs-dir", value_name = "DIR", default_value = "runs")]
+    pub runs_dir: PathBuf,
+    /// Whether the exploration is meant to fail, so that its counterexample is not saved
+    #[arg(skip)]
+    pub expects_failure: bool,
+}
+
+fn parse_start(text: &str) -> Result<(String, u64), &'static str> {
+    let start = text
+        .rsplit_once('#')
+        .and_then(|(run, event)| Some((run.to_owned(), event.parse().ok()?)));
+    start.ok_or("expected a run and an event number, such as `latest#120`")
+}
+
+impl ExploreArgs {
+    fn bounds(&self, scenario: &Scenario) -> Result<Bounds, Error> {
+        let mut defaults = default_bounds(scenario);
+        if self.from.is_some() {
+            defaults = Bounds {
+                timers: defaults.timers,
+                ..Bounds::default()
+            };
+        }
+        let crashes = self.crashes.unwrap_or(defaults.crashes);
+        if self.from.is_none() && self.restarts > Some(crashes) {
+            return Err(Error::usage(format!(
+                "only crashed nodes restart, but `--crashes` is {crashes}; increase it"
+            )));
+        }
+        Ok(Bounds {
+            crashes,
+            restarts: self.restarts.unwrap_or(defaults.restarts.min(crashes)),
+            losses: self.losses.unwrap_or(defaults.losses),
+            duplicates: self.duplicates.unwrap_or(defaults.duplicates),
+            timers: self.timers.unwrap_or(defaults.timers),
+        })
+    }
+}
+
+/// Explores each selected scenario or variant.
+pub fn explore(out: Console, registry: &Registry, args: &ExploreArgs) -> Result<Exit, Error> {
+    let file = match (&args.from, &args.file) {
+        (Some((run, _)), _) => {
+            run_directory::read(&args.runs_dir, run, run_directory::RESOLVED)
+                .map_err(Error::read)?
+                .1
+        }
+        (None, file) => file.clone().unwrap_or_default(),
+    };
+    let overrides = OverrideArgs {
+        no_expect_violation: true,
+        ..args.overrides.clone()
+    };
+    let (sources, planned) = plan_runs(out, registry, std::slice::from_ref(&file), &overrides)?;
+    if planned.is_empty() {
+        return Err(files::nothing_to_check(&[file]));
+    }
+    interrupt::install_handler(false);
+    let time_limit = args
+        .time_limit
+        .map(|limit| Duration::from_nanos(limit.as_nanos()));
+    let deadline = time_limit.and_then(|limit| Instant::now().checked_add(limit));
+    let mut exit = Exit::Success;
+    for (index, planned) in planned.iter().enumerate() {
+        if index > 0 {
+            out.print("\n");
+        }
+        let result = explore_one(out, registry, args, (&sources, planned), deadline);
+        exit = exit.worst(result.unwrap_or_else(|error| out.report(error)));
+        if interrupt::is_requested() {
+            return Ok(Exit::Interrupted);
+        }
+    }
+    Ok(exit)
+}
+
+fn explore_one(
+    out: Console,
+    registry: &Registry,
+    args: &ExploreArgs,
+    (sources, PlannedRun { scenario, file, .. }): (&Sources, &PlannedRun),
+    deadline: Option<Instant>,
+) -> Result<Exit, Error> {
+    let loader = ScenarioLoader {
+        sources,
+        path: file,
+        registry: registry.entries(),
+    };
+    let (bounds, from) = (
+        args.bounds(scenario)?,
+        args.from.as_ref().map_or(0, |(_, event)| *event),
+    );
+    let memory_limit = args.memory.unwrap_or(scenario.stop.memory);
+    let mut progress = Progress::status(out.is_quiet());
+    let mut stop_reason = "reached the limit on the number of states".to_owned();
+    let result = explore_scenario(loader, scenario, from, bounds, &mut |now| {
+        progress.update_status(&|| format_progress(now));
+        stop_reason = if now.memory > memory_limit {
+            format!("reached the memory limit of {}", format_size(memory_limit))
+        } else if deadline.is_some_and(|deadline| Instant::now() > deadline) {
+            "reached the time limit".to_owned()
+        } else if interrupt::is_requested() {
+            "interrupted".to_owned()
+        } else {
+            return ControlFlow::Continue(());
+        };
+        ControlFlow::Break(())
+    });
+    progress.finish();
+    let explored = match result {
+        Ok(explored) => explored,
+        Err(diagnostic) => {
+            print_diagnostic(out, sources, &diagnostic);
+            return Ok(Exit::Usage);
+        }
+    };
+    let mut text = format_header(out, scenario, from, bounds, &explored.exploration);
+    text.push_str(&format_assertions(out, &explored));
+    text.push_str(&format_verdict(out, &explored, &stop_reason));
+    out.print(text);
+    let mut exit = Exit::from(explored.verdict);
+    if let Some(counterexample) = &explored.counterexample {
+        out.print("\n");
+        // The counterexample of a saved run belongs in the current directory, not in the run directory.
+        let dir = failures_dir(if args.from.is_some() { "" } else { file }, &scenario.name);
+        let dir = match (&args.output_dir, dir.file_name()) {
+            (Some(output_dir), Some(name)) => output_dir.join(Path::new(name)),
+            _ => dir,
+        };
+        exit = exit.worst(match args.expects_failure {
+            true => print_and_run(out, loader, counterexample),
+            false => {
+                save_and_run(
+                    out,
+                    loader,
+                    &dir,
+                    counterexample,
+                    &RunnerArgs::with_runs_dir(&args.runs_dir),
+                )?
+                .0
+            }
+        });
+    }
+    Ok(exit)
+}
+
+fn format_progress(
+    ExplorationProgress {
+        states,
+        depth,
+        frontier,
+        memory,
+    }: ExplorationProgress,
+) -> String {
+    format!(
+        "{states} states, depth {depth}, frontier {frontier}, {}",
+        format_size_rounded(memory)
+    )
+}
+
+fn format_header(
+    out: Console,
+    scenario: &Scenario,
+    from: u64,
+    bounds: Bounds,
+    exploration: &Exploration,
+) -> String {
+    let count = |count: u8, one: &str, many: &str| {
+        format!("{count} {}", if count == 1 { one } else { many })
+    };
+    let losses = match exploration.is_reduced && !scenario.links.is_assumed() {
+        true => "any number of losses (at no extra cost)".to_owned(),
+        false => count(bounds.losses, "loss", "losses"),
+    };
+    let unused_timers =
+        match exploration.end == ExplorationEnd::Complete && !exploration.reached_timer_bound {
+            true => " (no execution needs more)",
+            false => "",
+        };
+    let start = if from > 0 {
+        format!("seed {} after event {from}", scenario.seed)
+    } else {
+        String::new()
+    };
+    let protocol = format!("{} over {}", scenario.protocol_brief, scenario.links);
+    let title = [
+        out.style(Style::Bold, &scenario.name),
+        start,
+        format_params(scenario),
+        protocol,
+    ];
+    let title: Vec<String> = title.into_iter().filter(|part| !part.is_empty()).collect();
+    format!(
+        "{}\n  bounds     {}, {}, {losses}, {}, {}{unused_timers}\n  explored   {} ({} quiescent), {}, depth {}\n\n",
+        title.join("   "),
+        count(bounds.crashes, "crash", "crashes"),
+        count(bounds.restarts, "restart", "restarts"),
+        count(bounds.duplicates, "duplicate", "duplicates"),
+        count(bounds.timers, "timer firing", "timer firings"),
+        pluralize(exploration.progress.states, "state"),
+        exploration.quiescent_states,
+        pluralize(exploration.transitions, "transition"),
+        exploration.progress.depth,
+    )
+}
+
+fn format_assertions(out: Console, explored: &ExploredScenario) -> String {
+    let width = explored
+        .assertions
+        .iter()
+        .map(|(text, _)| text.chars().count())
+        .max()
+        .unwrap_or(0);
+    let mut lines = String::new();
+    for (text, status) in &explored.assertions {
+        let (sign, style, detail) = match status {
+            ExploredStatus::Proven if text.contains("eventually ") => (
+                "✔",
+                Style::Success,
+                "proven in every quiescent state, without the deadline".to_owned(),
+            ),
+            ExploredStatus::Proven => ("✔", Style::Success, "proven".to_owned()),
+            ExploredStatus::Searched(reason) => (
+                "✔",
+                Style::Success,
+                format!("searched, not proven: {reason}"),
+            ),
+            ExploredStatus::Violated => ("✘", Style::Failure, "violated".to_owned()),
+            ExploredStatus::Inconclusive(reason) => ("?", Style::Warning, reason.clone()),
+            ExploredStatus::Skipped(reason) => ("-", Style::Dim, format!("skipped: {reason}")),
+        };
+        _ = writeln!(
+            lines,
+            "  {} {text:width$}   {detail}",
+            out.style(style, sign)
+        );
+    }
+    lines + "\n"
+}
+
+fn format_verdict(out: Console, explored: &ExploredScenario, stop_reason: &str) -> String {
+    let exploration = &explored.exploration;
+    let has = |is_match: fn(&ExploredStatus) -> bool| {
+        explored
+            .assertions
+            .iter()
+            .any(|(_, status)| is_match(status))
+    };
+    let collision = format!(
+        "probability of a hash collision: {:.0e}",
+        exploration.collision_probability()
+    );
+    let inconclusive = |reason: String| ("INCONCLUSIVE", Style::Warning, reason);
+    let (label, style, summary) = match (&exploration.end, explored.verdict) {
+        (ExplorationEnd::Violated(found), Verdict::Fail | Verdict::Panicked) => {
+            let steps = pluralize(found.steps.len() as u64, "step");
+            (
+                "FAIL",
+                Style::Failure,
+                format!("a shortest counterexample has {steps}, and the simulator confirmed it"),
+            )
+        }
+        (ExplorationEnd::Violated(found), _) => {
+            let steps: String = found
+                .steps
+                .iter()
+                .map(|step| format!("\n  {step}"))
+                .collect();
+            inconclusive(format!(
+                "the simulator did not reproduce this counterexample; it may need stopped clocks, or a checker may depend on time{steps}"
+            ))
+        }
+        (ExplorationEnd::Stopped, _) => {
+            let steps = pluralize(exploration.progress.depth.into(), "step");
+            inconclusive(format!(
+                "{stop_reason}; all executions of up to {steps} are safe (reduce the nodes, the bounds or the workload)"
+            ))
+        }
+        (_, Verdict::Pass) if has(|it| matches!(it, ExploredStatus::Searched(_))) => (
+            "SEARCHED",
+            Style::Success,
+            format!("no violation found, but this is not a proof   {collision}"),
+        ),
+        (_, Verdict::Pass) => (
+            "PROVEN",
+            Style::Success,
+            format!("no execution within these bounds has a violation   {collision}"),
+        ),
+        _ if has(|it| matches!(it, ExploredStatus::Inconclusive(_))) => {
+            inconclusive("no violation found, but some assertions have no result".to_owned())
+        }
+        _ => inconclusive(
+            "the scenario has no `always` or `eventually` assertion to explore".to_owned(),
+        ),
+    };
+    format!("{}   {summary}\n", out.style(style, label))
+}

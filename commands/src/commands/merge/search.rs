@@ -1,0 +1,320 @@
+//! Merges the shards of `stormglass check`. The result does not depend on the order of the shards.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Write;
+use std::fs;
+use std::path::Path;
+
+use kernel::summary::pluralize;
+use scenarios::storage::run_directory::write_atomically;
+use scenarios::sweep::ShardError;
+use serde::Deserialize;
+
+use super::MergeArgs;
+use crate::error::Error;
+use crate::exit::Exit;
+use crate::output::console::Console;
+use crate::runner::minimize::{failure_path, failures_dir};
+use crate::saved::search::{FoundFailure, SCHEMA, ScenarioResult, SearchResults};
+
+/// Maximum number of missing shards that a message lists.
+const MAX_LISTED: usize = 20;
+
+/// Returns whether a file contains the results of `check`. A truncated file counts too.
+pub(super) fn is_shard(bytes: &[u8]) -> bool {
+    String::from_utf8_lossy(&bytes[..bytes.len().min(100)]).contains("\"stormglass.check/")
+}
+
+/// Merges shard files, each given with its name, and reports the result.
+pub(super) fn merge(
+    out: Console,
+    args: &MergeArgs,
+    files: &[(String, Vec<u8>)],
+) -> Result<Exit, Error> {
+    let shards = parse(files, args.mixed_builds)?;
+    let completed: BTreeSet<u32> = shards
+        .iter()
+        .flat_map(|shard| shard.completed_shards.clone())
+        .collect();
+    let mut merged = shards[0].clone();
+    let missing = (1..=merged.shards).filter(|index| !completed.contains(index));
+    if args.missing {
+        let mut exit = Exit::Success;
+        for index in missing {
+            out.print(format_args!("{index}\n"));
+            exit = Exit::Inconclusive;
+        }
+        return Ok(exit);
+    }
+    let missing = describe_missing(missing, merged.shards);
+    let dir = merged.directory(&args.runs_dir);
+    for (index, result) in merged.scenarios.iter_mut().enumerate() {
+        let parts: Vec<&ScenarioResult> =
+            shards.iter().map(|shard| &shard.scenarios[index]).collect();
+        *result = merge_scenario(&parts, missing.as_deref());
+        save_failures(&dir, result)?;
+        result.report = format_report(result);
+    }
+    merged.shard = None;
+    merged.completed_shards = completed.into_iter().collect();
+    merged.verdict = merged
+        .scenarios
+        .iter()
+        .map(|result| result.verdict)
+        .fold(Exit::Success, Exit::worst);
+    if args.json {
+        out.print(merged.to_json());
+    } else {
+        merged
+            .scenarios
+            .iter()
+            .for_each(|result| out.print(&result.report));
+        let (total, results) = (merged.scenarios.len(), merged.scenarios.iter());
+        let passed = results
+            .filter(|result| result.verdict == Exit::Success)
+            .count();
+        if total > 1 {
+            out.print(format_args!(
+                "\n{}   {passed} of {total} scenarios passed\n",
+                verdict_label(merged.verdict)
+            ));
+        }
+    }
+    if let Some(missing) = missing {
+        out.eprintln(format_args!(
+            "warning: {missing}; rerun them with `--shard I/{}`",
+            merged.shards
+        ));
+    }
+    args.ci.publish(out, &merged.test_cases())?;
+    Ok(merged.verdict)
+}
+
+/// Parses the shards, checks that they belong to one search, and keeps one result per shard.
+fn parse(files: &[(String, Vec<u8>)], mixed_builds: bool) -> Result<Vec<SearchResults>, Error> {
+    let mut shards = Vec::new();
+    let mut builds: BTreeMap<String, Vec<String>> = BTreeMap::new();
+    for (name, bytes) in files {
+        let invalid = |error: &dyn std::fmt::Display| {
+            Error::usage(format!(
+                "{name}: invalid shard file ({error}); delete it and rerun the shard"
+            ))
+        };
+        let shard = SearchResults::deserialize(&mut serde_json::Deserializer::from_slice(bytes))
+            .map_err(|error| invalid(&error))?;
+        if shard.schema != SCHEMA || shard.shard.is_none() {
+            return Err(invalid(&format_args!(
+                "expected one shard in the schema {SCHEMA}"
+            )));
+        }
+        let first: &SearchResults = shards.first().unwrap_or(&shard);
+        if (&first.id, first.shards, first.scenarios.len())
+            != (&shard.id, shard.shards, shard.scenarios.len())
+        {
+            return Err(Error::usage(format!(
+                "{} and {name} belong to different searches; pass the directory of only one",
+                files[0].0
+            )));
+        }
+        builds
+            .entry(shard.build.clone())
+            .or_default()
+            .push(name.clone());
+        shards.push(shard);
+    }
+    if builds.len() > 1 && !mixed_builds {
+        return Err(ShardError::BuildMismatch(builds.into_iter().collect()).into());
+    }
+    // A scheduler may run a shard twice. With a time limit, the results differ, so keep the one with the most failures.
+    shards.sort_by_cached_key(|shard| {
+        let failures: usize = shard
+            .scenarios
+            .iter()
+            .map(|it| it.failures.len() + it.remaining_failures().count())
+            .sum();
+        (
+            shard.shard,
+            Reverse(failures),
+            shard.completed_shards.is_empty(),
+            shard.to_json(),
+        )
+    });
+    shards.dedup_by_key(|shard| shard.shard);
+    Ok(shards)
+}
+
+/// Returns a message such as `2 of 8 shards are missing: 3, 7`, or `None` if no shard is missing.
+fn describe_missing(mut missing: impl Iterator<Item = u32>, shards: u32) -> Option<String> {
+    let listed: Vec<String> = missing
+        .by_ref()
+        .take(MAX_LISTED)
+        .map(|index| index.to_string())
+        .collect();
+    let count = listed.len() + missing.count();
+    let (verb, ellipsis) = (
+        if count == 1 { "is" } else { "are" },
+        if count > listed.len() { ", ..." } else { "" },
+    );
+    (count > 0).then(|| {
+        format!(
+            "{count} of {shards} shards {verb} missing or incomplete: {}{ellipsis}",
+            listed.join(", ")
+        )
+    })
+}
+
+fn merge_scenario(parts: &[&ScenarioResult], missing: Option<&str>) -> ScenarioResult {
+    let mut merged = ScenarioResult {
+        runs: parts
+            .iter()
+            .fold(0, |sum, part| sum.saturating_add(part.runs)),
+        failed_runs: parts
+            .iter()
+            .fold(0, |sum, part| sum.saturating_add(part.failed_runs)),
+        inconclusive_runs: parts
+            .iter()
+            .fold(0, |sum, part| sum.saturating_add(part.inconclusive_runs)),
+        first_failing_run: parts.iter().filter_map(|part| part.first_failing_run).min(),
+        median_runs_to_failure: None,
+        known_failures: Vec::new(),
+        failures: group_failures(parts.iter().flat_map(|part| &part.failures)),
+        verdict: Exit::Success,
+        reason: None,
+        ..(*parts.iter().find(|part| part.runs > 0).unwrap_or(&parts[0])).clone()
+    };
+    for part in parts {
+        if part.runs > 0 {
+            merged
+                .unreached_goals
+                .retain(|goal| part.unreached_goals.contains(goal));
+        }
+        for known in &part.known_failures {
+            if !merged.known_failures.contains(known) {
+                merged.known_failures.push(known.clone());
+            }
+        }
+        // Whether the search is inconclusive depends on the runs of all shards together.
+        if !matches!(
+            part.verdict,
+            Exit::Success | Exit::Inconclusive | Exit::Interrupted
+        ) {
+            merged.verdict = merged.verdict.worst(part.verdict);
+            merged.reason = merged.reason.or(part.reason.clone());
+        }
+    }
+    if merged.verdict == Exit::Success {
+        merged.reason = missing
+            .map(str::to_owned)
+            .or_else(|| merged.inconclusive_reason());
+        if merged.reason.is_some() {
+            merged.verdict = Exit::Inconclusive;
+        }
+    }
+    merged.verdict = merged.verdict.worst(merged.known_failures_exit());
+    merged
+}
+
+/// Combines the failures that have the same property and the same minimized scenario, apart from its seed and its
+/// comments. Sorts the result by property, then by size.
+fn group_failures<'a>(failures: impl Iterator<Item = &'a FoundFailure>) -> Vec<FoundFailure> {
+    let mut groups: BTreeMap<_, FoundFailure> = BTreeMap::new();
+    for failure in failures {
+        let lines = failure
+            .minimized
+            .iter()
+            .flat_map(|it| it.scenario.lines())
+            .map(str::trim);
+        let lines: Vec<&str> = lines
+            .filter(|line| !line.starts_with("//") && !line.starts_with("seed:"))
+            .collect();
+        let messages = failure
+            .minimized
+            .as_ref()
+            .map_or(u64::MAX, |it| it.messages);
+        groups
+            .entry((&failure.property, messages, lines))
+            .and_modify(|group| {
+                let runs = group.runs.saturating_add(failure.runs);
+                if failure.first_run < group.first_run {
+                    group.clone_from(failure);
+                }
+                group.runs = runs;
+            })
+            .or_insert_with(|| failure.clone());
+    }
+    groups.into_values().collect()
+}
+
+/// Saves the minimized scenarios below `dir`, because the shards may have saved them on other machines.
+fn save_failures(dir: &Path, result: &mut ScenarioResult) -> Result<(), Error> {
+    let dir = dir.join(
+        failures_dir("", &result.name)
+            .file_name()
+            .unwrap_or_default(),
+    );
+    for failure in &mut result.failures {
+        if let Some(minimized) = &mut failure.minimized {
+            let path = failure_path(&dir, &failure.property, &minimized.scenario);
+            fs::create_dir_all(&dir).map_err(|error| Error::file(&dir, error))?;
+            write_atomically(&path, minimized.scenario.as_bytes()).map_err(Error::io)?;
+            minimized.file = Some(path.display().to_string());
+        }
+    }
+    Ok(())
+}
+
+fn format_report(result: &ScenarioResult) -> String {
+    let ScenarioResult {
+        name,
+        runs,
+        failed_runs,
+        inconclusive_runs,
+        ..
+    } = result;
+    let mut text =
+        format!("{name}   {runs} runs, {failed_runs} failed, {inconclusive_runs} inconclusive\n");
+    // Writing to a String cannot fail.
+    for known in result.remaining_failures() {
+        let _ = writeln!(text, "  known  {}   {}", known.file, known.status());
+    }
+    for failures in result.failures.chunk_by(|a, b| a.property == b.property) {
+        let _ = writeln!(text, "  ✘ {}", failures[0].property);
+        for FoundFailure {
+            runs,
+            first_run,
+            minimized,
+            reproduce,
+            ..
+        } in failures
+        {
+            let runs = pluralize(*runs as u64, "run");
+            let _ = match minimized {
+                Some(it) => writeln!(
+                    text,
+                    "      in {runs} (the first is run {first_run}), {}   {}",
+                    pluralize(it.messages, "message"),
+                    it.file.as_deref().unwrap_or_default()
+                ),
+                None => writeln!(text, "      in {runs}, not minimized   {reproduce}"),
+            };
+        }
+    }
+    let passed = (result.verdict == Exit::Success).then_some("no failure found");
+    let detail = passed
+        .or(result.reason.as_deref())
+        .map(|detail| format!("   {detail}"));
+    format!(
+        "{text}{}{}\n",
+        verdict_label(result.verdict),
+        detail.unwrap_or_default()
+    )
+}
+
+const fn verdict_label(verdict: Exit) -> &'static str {
+    match verdict {
+        Exit::Success => "PASS",
+        Exit::Inconclusive => "INCONCLUSIVE",
+        _ => "FAIL",
+    }
+}

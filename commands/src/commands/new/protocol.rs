@@ -1,0 +1,258 @@
+//! `stormglass new protocol`: generates a crate with a protocol, a scenario and a passing test.
+
+use std::env;
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use scenarios::registry::Registry;
+
+use crate::error::Error;
+use crate::exit::Exit;
+use crate::output::console::Console;
+use crate::output::write::already_exists;
+
+/// A file of the crate `commands/template`.
+macro_rules! template {
+    ($path:literal) => {
+        ($path, include_str!(concat!("../../../template/", $path)))
+    };
+}
+
+/// The files of the crate. `Protocol0` and `crate0` are placeholders for the protocol name and the crate name.
+const FILES: [(&str, &str); 8] = [
+    (
+        "Cargo.toml",
+        include_str!("../../../template/manifest.toml"),
+    ),
+    (".gitignore", "/target\n/runs\n"),
+    template!("src/lib.rs"),
+    template!("src/main.rs"),
+    template!("scenarios/crate0.ron"),
+    template!("tests/scenarios.rs"),
+    template!("tests/snapshots/scenarios__crate0.snap"),
+    template!("tests/snapshots/scenarios__crate0.no-relay.snap"),
+];
+
+/// Writes the crate `name` into a new directory. `source` is the path or Git URL of Stormglass.
+pub fn create_protocol_crate(
+    out: Console,
+    registry: &Registry,
+    name: &str,
+    source: Option<&str>,
+) -> Result<Exit, Error> {
+    let Some(names) = CrateNames::new(name) else {
+        let message = format!(
+            "`{name}` is not a valid crate name: use lowercase letters, digits and `-`, starting with a \
+                letter, such as `token-ring`"
+        );
+        return Err(Error::usage(message));
+    };
+    let mut existing = registry.entries().iter().map(|entry| entry.info.name);
+    if existing.any(|existing| existing == names.protocol_type) {
+        let message = format!(
+            "the protocol `{}` already exists; choose another name, such as `my-{name}`",
+            names.protocol_type
+        );
+        return Err(Error::usage(message));
+    }
+    let (dependency_source, reason) = match source {
+        Some(location) => (
+            DependencySource::parse(location),
+            format!("`{location}` is not a checkout"),
+        ),
+        None => {
+            let reason = "neither the current directory nor this program is inside a checkout";
+            (find_checkout(), reason.to_owned())
+        }
+    };
+    let Some(source) = dependency_source else {
+        let message = format!(
+            "the new crate depends on Stormglass, but {reason}; pass `--stormglass PATH` or a Git URL"
+        );
+        return Err(Error::usage(message));
+    };
+    names.write(&source)?;
+    out.print(format_args!(
+        "created  {name}/   (a protocol, a scenario, a test)\n\
+                 run      cd {name} && cargo run -- run scenarios/{name}.ron\n\
+                 test     cargo test\n\
+                 edit     src/lib.rs\n"
+    ));
+    Ok(Exit::Success)
+}
+
+/// The location of the Stormglass dependency.
+enum DependencySource {
+    /// A local directory.
+    Path(PathBuf),
+    /// A Git repository.
+    Git(String),
+}
+
+impl DependencySource {
+    /// Parses `--stormglass`. Returns `None` unless `location` is a Git URL or the path of a checkout.
+    fn parse(location: &str) -> Option<DependencySource> {
+        if location.contains("://") || location.starts_with("git@") {
+            return Some(DependencySource::Git(location.to_owned()));
+        }
+        let dir = dunce::canonicalize(location).ok()?;
+        is_checkout(&dir).then_some(DependencySource::Path(dir))
+    }
+
+    /// Returns the dependency as it appears in `Cargo.toml`.
+    fn manifest_entry(&self) -> String {
+        match self {
+            DependencySource::Path(dir) => {
+                format!("path = {:?}", dir.join("cli").display().to_string())
+            }
+            DependencySource::Git(url) => format!("git = {url:?}"),
+        }
+    }
+}
+
+/// Returns the checkout that contains the current directory or this program.
+fn find_checkout() -> Option<DependencySource> {
+    let here = env::current_dir().ok();
+    let program = env::current_exe().and_then(dunce::canonicalize).ok();
+    let ancestors = here
+        .iter()
+        .chain(&program)
+        .flat_map(|path| path.ancestors());
+    ancestors
+        .map(Path::to_owned)
+        .find(|dir| is_checkout(dir))
+        .map(DependencySource::Path)
+}
+
+fn is_checkout(dir: &Path) -> bool {
+    fs::read_to_string(dir.join("cli/Cargo.toml"))
+        .is_ok_and(|manifest| manifest.contains("name = \"stormglass\""))
+}
+
+/// Reserved crate names: the dependencies and Rust's keywords.
+const RESERVED_NAMES: &[&str] = &[
+    "abstract",
+    "alloc",
+    "as",
+    "async",
+    "await",
+    "become",
+    "box",
+    "break",
+    "const",
+    "continue",
+    "core",
+    "crate",
+    "do",
+    "dyn",
+    "else",
+    "enum",
+    "extern",
+    "false",
+    "final",
+    "fn",
+    "for",
+    "gen",
+    "if",
+    "impl",
+    "in",
+    "insta",
+    "let",
+    "loop",
+    "macro",
+    "match",
+    "mod",
+    "move",
+    "multicast",
+    "mut",
+    "override",
+    "priv",
+    "pub",
+    "ref",
+    "return",
+    "self",
+    "static",
+    "std",
+    "stormglass",
+    "struct",
+    "super",
+    "test",
+    "trait",
+    "true",
+    "try",
+    "type",
+    "typeof",
+    "unsafe",
+    "unsized",
+    "use",
+    "virtual",
+    "where",
+    "while",
+    "yield",
+];
+
+/// The spellings of the new crate's name.
+struct CrateNames {
+    /// Name of the package and its directory, such as `token-ring`.
+    package: String,
+    /// Name of the library, such as `token_ring`.
+    library: String,
+    /// Name of the protocol, such as `TokenRingMulticast`.
+    protocol_type: String,
+}
+
+impl CrateNames {
+    fn new(name: &str) -> Option<CrateNames> {
+        let is_allowed = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-';
+        let is_valid =
+            name.starts_with(|c: char| c.is_ascii_lowercase()) && name.chars().all(is_allowed);
+        if !is_valid || name.ends_with('-') || name.contains("--") || RESERVED_NAMES.contains(&name)
+        {
+            return None;
+        }
+        let capitalize = |word: &str| word[..1].to_uppercase() + &word[1..];
+        let protocol: String = name.split('-').map(capitalize).collect();
+        Some(CrateNames {
+            package: name.to_owned(),
+            library: name.replace('-', "_"),
+            protocol_type: protocol.trim_end_matches("Multicast").to_owned() + "Multicast",
+        })
+    }
+
+    fn write(&self, source: &DependencySource) -> Result<(), Error> {
+        let dir = Path::new(&self.package);
+        if dir.exists() {
+            return Err(already_exists(&self.package));
+        }
+        let write_file = |path: PathBuf, text: &str| {
+            let parent = path
+                .parent()
+                .expect("the path should be inside the new directory");
+            fs::create_dir_all(parent)
+                .and_then(|()| fs::write(&path, text))
+                .map_err(|error| Error::file(&path, error))
+        };
+        for (path, text) in FILES {
+            // The scenario and its snapshot are named after the package.
+            let is_code = path.ends_with(".rs");
+            let crate_name = if is_code {
+                &self.library
+            } else {
+                &self.package
+            };
+            let text = text
+                .replace("\r\n", "\n")
+                .replace("{ source }", &format!("{{ {} }}", source.manifest_entry()))
+                .replace("Protocol0", &self.protocol_type)
+                .replace("crate0", crate_name);
+            write_file(dir.join(path.replace("crate0", &self.package)), &text)?;
+        }
+        // Copy the lock file to use the dependency versions that Stormglass is tested with.
+        if let DependencySource::Path(checkout_dir) = source
+            && let Ok(lock) = fs::read_to_string(checkout_dir.join("Cargo.lock"))
+        {
+            write_file(dir.join("Cargo.lock"), &lock)?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,424 @@
+//! `stormglass new scenario`: generates a commented scenario that passes, or copies a built-in one.
+//!
+//! The workload and assertions are derived from the protocol's port. The generator runs several candidate scenarios and
+//! keeps the one that exercises the most assertions.
+
+use std::fs::{self, OpenOptions};
+use std::io::{ErrorKind, Write};
+use std::path::Path;
+
+use engine::sim::StopReason;
+use kernel::property::{PropertyKind, Quiescence};
+use scenarios::format::{
+    FieldDoc, LinkGuarantee, MessageComplexity, Overrides, RegistryEntry, Sources, Template,
+    TraceLevel, closest_match, read,
+};
+use scenarios::library::LibraryFile;
+use scenarios::registry::Registry;
+use scenarios::run::{AssertionResult, AssertionStatus, RunOptions, run};
+
+use crate::error::Error;
+use crate::exit::Exit;
+use crate::output::console::Console;
+use crate::output::reference::Reference;
+use crate::output::write::already_exists;
+
+/// Writes `NAME.ron` with a scenario for `protocol`.
+pub fn create_from_template(
+    out: Console,
+    registry: &Registry,
+    name: &str,
+    protocol: &str,
+) -> Result<Exit, Error> {
+    let names = || registry.entries().iter().map(|entry| entry.info.name);
+    let mut entries = registry.entries().iter();
+    let Some(entry) = entries.find(|entry| entry.info.name == protocol) else {
+        let suggestion = closest_match(protocol, names())
+            .map(|suggestion| format!(" (did you mean `{suggestion}`?)"))
+            .unwrap_or_default();
+        let message =
+            format!("unknown protocol `{protocol}`{suggestion}; see `stormglass list protocols`");
+        return Err(Error::usage(message));
+    };
+    let name = validate_name(name)?;
+    let text = generate_scenario(registry, entry, name);
+    create_file(&format!("{name}.ron"), &text)?;
+    out.print(format_args!(
+        "created  {name}.ron   ({} lines, commented)\nrun      stormglass run {name}.ron\n\
+             help     stormglass explain scenario   (all fields and their defaults)\n",
+        text.lines().count()
+    ));
+    Ok(Exit::Success)
+}
+
+/// Copies a built-in scenario and its data files.
+pub fn copy_builtin(
+    out: Console,
+    registry: &Registry,
+    name: Option<&str>,
+    source_name: &str,
+) -> Result<Exit, Error> {
+    let files = || registry.library().iter();
+    let scenario = files().find_map(|file| {
+        Some((file, file.scenario_name()?)).filter(|_| file.matches_name(source_name))
+    });
+    let Some((file, original_name)) = scenario else {
+        let suggestion = closest_match(source_name, files().filter_map(LibraryFile::scenario_name))
+            .map(|suggestion| format!(" (did you mean `{suggestion}`?)"))
+            .unwrap_or_default();
+        let message = format!(
+            "unknown scenario `{source_name}`{suggestion}; see `stormglass list scenarios`"
+        );
+        return Err(Error::usage(message));
+    };
+    let name = validate_name(name.unwrap_or(original_name))?;
+    let name_field = |name: &str| format!("name: \"{name}\"");
+    let mut copies = vec![(
+        format!("{name}.ron"),
+        file.text
+            .replacen(&name_field(original_name), &name_field(name), 1),
+    )];
+    for data_file in files().filter(|candidate| {
+        candidate.scenario_name().is_none() && candidate.directory() == file.directory()
+    }) {
+        let name = data_file.path.rsplit('/').next().unwrap_or_default();
+        // Skip a data file that already exists with the same content, for example from copying another scenario.
+        let exists =
+            || fs::read_to_string(name).is_ok_and(|text| text.lines().eq(data_file.text.lines()));
+        if file.text.contains(&format!("\"{name}\"")) && !exists() {
+            copies.push((name.to_owned(), data_file.text.to_owned()));
+        }
+    }
+    if let Some((path, _)) = copies.iter().find(|(path, _)| Path::new(path).exists()) {
+        return Err(already_exists(path));
+    }
+    for (path, text) in &copies {
+        create_file(path, text)?;
+        out.print(format_args!("created  {path}\n"));
+    }
+    out.print(format_args!("run      stormglass run {name}.ron\n"));
+    Ok(Exit::Success)
+}
+
+/// Returns `name` without the `.ron` extension. Fails unless `name` is valid both as a file name and as a scenario
+/// name.
+fn validate_name(name: &str) -> Result<&str, Error> {
+    let is_allowed = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.');
+    if name.starts_with(|c: char| c.is_ascii_alphanumeric()) && name.chars().all(is_allowed) {
+        if !scenarios::storage::run_directory::is_portable_file_name(name) {
+            let message = format!("Windows does not allow `{name}` as a file name; choose another");
+            return Err(Error::usage(message));
+        }
+        return Ok(name.strip_suffix(".ron").unwrap_or(name));
+    }
+    Err(Error::usage(format!(
+        "`{name}` is not a valid scenario name: use letters, digits, `-`, `_` and `.`, starting with a letter or a digit"
+    )))
+}
+
+/// Writes a new file.
+fn create_file(path: &str, text: &str) -> Result<(), Error> {
+    let file = OpenOptions::new().write(true).create_new(true).open(path);
+    match file.and_then(|mut writer| writer.write_all(text.as_bytes())) {
+        Err(error) if error.kind() == ErrorKind::AlreadyExists => Err(already_exists(path)),
+        result => result.map_err(|error| Error::file(Path::new(path), error)),
+    }
+}
+
+/// Candidate workloads, as pairs of schedule and node set.
+const WORKLOADS: [(&str, &str); 5] = [
+    ("at: \"1ms\"", "0"),
+    ("at: \"1ms\"", "1"),
+    // If the first nodes are servers, the last node is a client.
+    ("at: \"1ms\"", "4"),
+    ("every: \"2ms\", count: 3", "[0, 1]"),
+    ("every: \"2ms\", count: 3", "1"),
+];
+
+/// Returns the candidate scenario that exercises the most assertions.
+fn generate_scenario(registry: &Registry, entry: &RegistryEntry, name: &str) -> String {
+    let reference = Reference::new(registry);
+    let mut best: Option<(usize, String)> = None;
+    for (schedule, node) in WORKLOADS {
+        let mut template = ScenarioSkeleton {
+            name,
+            entry,
+            protocol: match entry.info.template.parameters {
+                "" => sample_option(&reference, "scenario.protocol", entry.info.name),
+                parameters => format!("{}({parameters})", entry.info.name),
+            },
+            workload: workload_entries(&reference, entry, schedule, node),
+            never_quiescent: false,
+            results: Vec::new(),
+        };
+        let mut trial_run = template.trial_run(registry, NO_CRASH);
+        if matches!(trial_run, Some((StopReason::Time, _))) {
+            template.never_quiescent = true;
+            trial_run = template.trial_run(registry, NO_CRASH);
+        }
+        template.results = trial_run.map_or(Vec::new(), |(_, results)| results);
+        let held_count = template
+            .results
+            .iter()
+            .filter(|candidate| {
+                candidate.status == AssertionStatus::Held && is_protocol_property(candidate)
+            })
+            .count();
+        if best
+            .as_ref()
+            .is_none_or(|(best_count, _)| held_count > *best_count)
+        {
+            template.check_quiescence_after_crash(registry);
+            best = Some((held_count, template.render()));
+        }
+    }
+    best.map_or_else(String::new, |(_, text)| text)
+}
+
+/// Returns whether an assertion is specific to the protocol.
+fn is_protocol_property(result: &AssertionResult) -> bool {
+    result.kind != "metric" && result.subject != "quiescent"
+}
+
+/// Returns one workload entry for each operation of the port.
+fn workload_entries(
+    reference: &Reference,
+    entry: &RegistryEntry,
+    schedule: &str,
+    node: &str,
+) -> Vec<String> {
+    let path = format!("scenario.protocol.{}.do", entry.info.name);
+    let operations = reference.get(&path).map_or(&[][..], |doc| &doc.options);
+    let workload_entry = |(index, operation): (usize, &String)| {
+        let schedule = schedule.replace("1ms", &format!("{}ms", 1 + 500 * index));
+        format!(
+            "({schedule}, node: {node}, do: {})",
+            sample_option(reference, &path, operation)
+        )
+    };
+    operations.iter().enumerate().map(workload_entry).collect()
+}
+
+/// Returns an option with example arguments, such as `Multicast("hello")`.
+fn sample_option(reference: &Reference, path: &str, option: &str) -> String {
+    let option_path = format!("{path}.{option}");
+    let required = reference
+        .children(&option_path)
+        .filter(|doc| doc.default.is_none());
+    let arguments: Vec<String> = required
+        .map(|doc| match doc.positional {
+            true => sample_value(reference, doc),
+            false => format!(
+                "{}: {}",
+                doc.path.rsplit('.').next().unwrap_or_default(),
+                sample_value(reference, doc)
+            ),
+        })
+        .collect();
+    match arguments.is_empty() {
+        true => option.to_owned(),
+        false => format!("{option}({})", arguments.join(", ")),
+    }
+}
+
+/// Returns an example value for a field.
+fn sample_value(reference: &Reference, doc: &FieldDoc) -> String {
+    match (doc.kind.as_str(), doc.options.first()) {
+        ("string", _) => "\"hello\"".to_owned(),
+        ("duration", _) => "\"100ms\"".to_owned(),
+        ("true or false", _) => "true".to_owned(),
+        ("one of", Some(option)) => sample_option(reference, &doc.path, option),
+        _ => "1".to_owned(),
+    }
+}
+
+/// A candidate scenario.
+struct ScenarioSkeleton<'a> {
+    name: &'a str,
+    entry: &'a RegistryEntry,
+    protocol: String,
+    workload: Vec<String>,
+    /// Whether the protocol never becomes quiescent.
+    never_quiescent: bool,
+    /// The results of the trial run.
+    results: Vec<AssertionResult>,
+}
+
+impl ScenarioSkeleton<'_> {
+    /// Returns assertions for the protocol's guarantees, and for its message complexity if that is known.
+    fn assertions(&self) -> Vec<String> {
+        let properties = self.entry.properties.clone().into_iter();
+        // These links back off after faults, so they need a longer deadline.
+        let deadline = match (self.entry.required_links, self.entry.info.template) {
+            (
+                LinkGuarantee::Logged | LinkGuarantee::Fifo | LinkGuarantee::Authenticated,
+                Template::DEFAULT,
+            ) => Template::LONG_DEADLINE.deadline,
+            (_, template) => template.deadline,
+        };
+        let guaranteed = properties.filter(|info| self.entry.guarantees(info.name));
+        let assertion = |info: kernel::property::PropertyInfo| match info.kind {
+            PropertyKind::Safety => format!("always {}", info.name),
+            // Failure detectors need several timeouts.
+            PropertyKind::Liveness if self.workload.is_empty() => {
+                format!("eventually {} within 10s", info.name)
+            }
+            PropertyKind::Liveness => format!("eventually {} within {deadline}", info.name),
+        };
+        // Assert a message bound only if the protocol declares an exact message complexity.
+        let is_bounded = matches!(self.entry.info.messages, MessageComplexity::Exact(_));
+        let bound = is_bounded.then(|| "messages <= n*n".to_owned());
+        guaranteed.map(assertion).chain(bound).collect()
+    }
+
+    /// Decides whether to assert quiescence. A protocol that retransmits to a permanently crashed node never becomes
+    /// quiescent.
+    fn check_quiescence_after_crash(&mut self, registry: &Registry) {
+        let is_quiescence =
+            |candidate: &&mut AssertionResult| candidate.subject == Quiescence::INFO.name;
+        let crash_results = self.trial_run(registry, ONE_CRASH);
+        let mut crash_results = crash_results.map_or(Vec::new(), |(_, results)| results);
+        let after_crash = crash_results
+            .iter_mut()
+            .find(is_quiescence)
+            .map(|candidate| candidate.status);
+        if let (Some(status), Some(result)) =
+            (after_crash, self.results.iter_mut().find(is_quiescence))
+        {
+            result.status = status;
+        }
+    }
+
+    /// Runs the scenario with `faults`, and returns the stop reason and the assertion results.
+    fn trial_run(
+        &self,
+        registry: &Registry,
+        faults: &str,
+    ) -> Option<(StopReason, Vec<AssertionResult>)> {
+        let mut sources = Sources::new();
+        let file = sources.add(self.name, self.render().replace(NO_CRASH, faults));
+        let read_result = read(&sources, file, &Overrides::default(), registry.entries());
+        let mut scenario = read_result
+            .scenario
+            .filter(|_| read_result.diagnostics.is_empty())?;
+        scenario.trace = TraceLevel::Off;
+        let run = run(&scenario, RunOptions::default());
+        Some((run.stop_reason, run.assertions))
+    }
+
+    /// Renders the file. Assertions that the trial run did not exercise are commented out or omitted.
+    fn render(&self) -> String {
+        let mut expect = String::new();
+        for assertion in self.assertions() {
+            let result = self
+                .results
+                .iter()
+                .find(|candidate| candidate.text == assertion);
+            match result.filter(|candidate| candidate.status != AssertionStatus::Held) {
+                None => expect.push_str(&format!("        \"{assertion}\",\n")),
+                Some(_) if assertion.contains("quiescent") || assertion.starts_with("messages") => {
+                }
+                Some(result) => expect.push_str(&format!(
+                    "        // \"{assertion}\",   // {}\n",
+                    result.detail
+                )),
+            }
+        }
+        let field = |field: &str, comment: &str| format!("    {field:<44} // {comment}\n");
+        let info = self.entry.info;
+        let nodes = if info.shorthand.is_some() { "" } else { NODES };
+        let mut text = TEMPLATE.replace("NODES", nodes).replace("NAME", self.name);
+        if info.shorthand.is_some() {
+            text.push_str(&field(
+                &format!("{},", info.template.parameters),
+                &format!("see `stormglass explain {}`", info.name),
+            ));
+        } else {
+            text.push_str(&field(
+                &format!("protocol: {},", self.protocol),
+                "`stormglass list protocols -v` shows the parameters",
+            ));
+        }
+        if self.entry.required_links == LinkGuarantee::Reliable {
+            let comment = "no loss, duplicates or acknowledgments";
+            text.push_str(&field("links: Assumed(Reliable),", comment));
+        }
+        match self.workload.as_slice() {
+            [] => text.push_str(CRASH),
+            [workload_entry] => {
+                text.push_str(&format!("    workload: [{workload_entry}],\n{NO_CRASH}"))
+            }
+            workload => text.push_str(&format!(
+                "    workload: [\n        {},\n    ],\n{NO_CRASH}",
+                workload.join(",\n        ")
+            )),
+        }
+        text.push_str(&format!("    expect: [\n{expect}    ],\n"));
+        if self.never_quiescent {
+            text.push_str(&field(
+                "stop: (at: \"15s\", when: Never),",
+                "the protocol never becomes idle",
+            ));
+        }
+        text.push_str(")\n");
+        text
+    }
+}
+
+const TEMPLATE: &str = r#"// Describe the question that this scenario answers.
+Scenario(
+    name: "NAME",
+    about: "A one-line summary of this scenario.",
+    seed: 1,                                     // the same seed gives the same run on any machine
+NODES    network: (latency: Uniform(min: "1ms", max: "5ms")),   // also: loss: 0.1, duplicate: 0.01
+"#;
+
+const NODES: &str = r#"    params: { "n": 5 },                          // override with -p n=7
+    nodes: "n",                                  // a quoted number is an expression
+"#;
+
+const NO_CRASH: &str = "    faults: [
+        // Crash(node: 0, when: AfterSends(2)),  // crashes in the middle of a multicast
+    ],
+";
+
+/// A crash while messages to the node are in flight.
+const ONE_CRASH: &str = "    faults: [Crash(node: 4, at: \"2ms\")],
+";
+
+/// A crash for protocols without operations, such as failure detectors.
+const CRASH: &str = "    faults: [Crash(node: 1, at: \"2s\")],
+";
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use scenarios::run::Verdict;
+
+    /// Every template must pass and must assert something about its protocol.
+    #[test]
+    fn generated_scenario_passes_for_every_protocol() {
+        let registry = builtin::builtin_registry();
+        let mut failures = Vec::new();
+        for entry in registry.entries() {
+            let text = generate_scenario(registry, entry, "mine");
+            let mut sources = Sources::new();
+            let file = sources.add("mine.ron", text.as_str());
+            let read_result = read(&sources, file, &Overrides::default(), registry.entries());
+            let run = read_result
+                .scenario
+                .map(|scenario| run(&scenario, RunOptions::default()));
+            let passes = |run: &scenarios::run::Run| {
+                run.verdict == Verdict::Pass && run.assertions.iter().any(is_protocol_property)
+            };
+            if !run.as_ref().is_some_and(passes) || !read_result.diagnostics.is_empty() {
+                failures.push(format!(
+                    "{text}{:?}\n{:?}",
+                    read_result.diagnostics,
+                    run.map(|run| run.assertions)
+                ));
+            }
+        }
+        assert!(failures.is_empty(), "{}", failures.join("\n"));
+    }
+}

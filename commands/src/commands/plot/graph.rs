@@ -1,0 +1,93 @@
+//! `stormglass plot --graph`: draws the components of a protocol with their measurements in a run.
+//!
+//! The run is re-executed, so the metrics need not be chosen in advance.
+
+use std::path::Path;
+
+use kernel::protocol_spec::LabeledGraph;
+use kernel::time::SimDuration;
+use scenarios::format::{Overrides, TimeWindow, TraceLevel, read};
+use scenarios::registry::Registry;
+use scenarios::run::{self, RunOptions};
+use scenarios::storage::run_directory;
+
+use crate::error::Error;
+use crate::files;
+use crate::saved::time_series::check_reproduced;
+
+/// Builds the graph for the part of a run between `from` and `until`.
+pub fn build_graph(
+    registry: &Registry,
+    root: &Path,
+    run: &str,
+    [from, until]: [Option<SimDuration>; 2],
+) -> Result<LabeledGraph, Error> {
+    let (window, phrase) = match (from, until) {
+        (None, None) => (TimeWindow::WholeRun, String::new()),
+        (Some(from), None) => (TimeWindow::After(from), format!("after {from}")),
+        (None, Some(until)) => (TimeWindow::Before(until), format!("before {until}")),
+        (Some(from), Some(until)) if from < until => (
+            TimeWindow::Between(from, until),
+            format!("between {from} and {until}"),
+        ),
+        _ => return Err(Error::usage("`--from` must be earlier than `--until`")),
+    };
+    let (text, path) =
+        run_directory::read(root, run, run_directory::RESOLVED).map_err(Error::read)?;
+    let mut sources = files::library_sources(registry);
+    let source = sources.add(path.display().to_string(), text);
+    // An assertion makes the run take snapshots at the boundaries of the window.
+    let overrides = Overrides {
+        expects: vec![sources.add("window", format!("events {phrase} >= 0"))],
+        ..Overrides::default()
+    };
+    let scenario = read(&sources, source, &overrides, registry.entries()).scenario;
+    let mut scenario = scenario.ok_or_else(|| files::unreadable_scenario(&path))?;
+    let labels = scenario.protocol.instrumentation.labels.as_deref();
+    let Some(labels) = labels.filter(|it| !it.graph_metrics().is_empty()) else {
+        return Err(Error::usage(format!(
+            "`--graph` needs a protocol that consists of components, but this run uses {}",
+            scenario.protocol_name
+        )));
+    };
+    let measured = labels.graph_metrics().into_iter();
+    scenario
+        .measure
+        .extend(measured.map(|(metric, label)| format!("{metric}({label})")));
+    scenario.trace = TraceLevel::Off;
+    let options = RunOptions {
+        skip_explanations: true,
+        ..RunOptions::default()
+    };
+    let outcome = run::run(&scenario, options);
+    check_reproduced(root, run, &outcome)?;
+    let metrics = outcome.time_series.window(window);
+    let metrics = (metrics.filter(|metrics| metrics.virtual_time_ns > 0))
+        .ok_or_else(|| Error::usage(format!("the run has no time {phrase}")))?;
+    let mut graph = labels.graph(&metrics);
+    graph.title = format!("{} of {} {phrase}", graph.title, scenario.name)
+        .trim_end()
+        .to_owned();
+    graph.subtitle = format!("seed {}; {}", scenario.seed, graph.subtitle);
+    Ok(graph)
+}
+
+/// Formats the graph as text, with one line per vertex and per edge.
+pub fn format_graph(graph: &LabeledGraph) -> String {
+    let name = |index: usize| &graph.vertices[index].lines[0];
+    let vertices = graph.vertices.iter().filter(|it| it.lines.len() > 1);
+    let vertices = vertices.map(|it| (it.lines[0].clone(), &it.lines[1..]));
+    let edges = graph.edges.iter();
+    let edges = edges
+        .map(|(from, to, label)| (format!("{} → {}", name(*from), name(*to)), &label.lines[..]));
+    let rows: Vec<(String, &[String])> = edges.chain(vertices).collect();
+    let width = rows
+        .iter()
+        .map(|(name, _)| name.chars().count())
+        .max()
+        .unwrap_or(0);
+    let line = |(name, values): &(String, &[String])| {
+        format!("  {name:<width$}   {}\n", values.join(", "))
+    };
+    rows.iter().map(line).collect()
+}

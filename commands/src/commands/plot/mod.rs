@@ -1,0 +1,128 @@
+//! `stormglass plot`: charts of sweep results and runs.
+
+mod graph;
+mod over_time;
+
+use std::path::PathBuf;
+
+use clap::Args;
+use kernel::time::SimDuration;
+use scenarios::registry::Registry;
+use viz::Chart;
+use viz::labeled_graph::Diagram;
+use viz::runs::{self, LabeledTrace};
+
+use crate::args::chart::ChartArgs;
+use crate::args::parse_image_path;
+use crate::error::Error;
+use crate::exit::Exit;
+use crate::output::chart::{PNG_SCALE, is_png, theme, write_charts};
+use crate::output::console::Console;
+use crate::output::write::write_file;
+use crate::saved::results::read_results;
+use crate::saved::trace::load_trace;
+
+/// Arguments of `stormglass plot`.
+#[derive(Clone, Debug, Args)]
+pub struct PlotArgs {
+    /// Sweep directories or `latest`. Several sweeps share the same axes. `--spread`, `--latency`, `--over-time` and
+    /// `--graph` take run directories instead of sweep directories.
+    #[arg(required = true, value_name = "RESULTS")]
+    pub results: Vec<String>,
+    /// Options for the chart of a sweep
+    #[command(flatten)]
+    pub chart: ChartArgs,
+    /// Plot the infection curve of a run: how many nodes have delivered the message at each point in time
+    #[arg(long, group = "of_run", conflicts_with = "ChartArgs")]
+    pub spread: bool,
+    /// Plot the distribution of delivery latency in a run
+    #[arg(long, group = "of_run", conflicts_with = "ChartArgs")]
+    pub latency: bool,
+    /// Plot a metric of a run against virtual time, such as `throughput` or `p99(call_latency)`. Can be repeated.
+    #[arg(
+        long,
+        value_name = "METRIC",
+        group = "of_run",
+        conflicts_with = "ChartArgs"
+    )]
+    pub over_time: Vec<String>,
+    /// Draw the service graph of a run, with the load, latency and errors on each edge
+    #[arg(long, group = "of_run", conflicts_with = "ChartArgs")]
+    pub graph: bool,
+    /// Start of the time window for `--graph` [default: the start of the run]
+    #[arg(long, value_name = "TIME", requires = "graph")]
+    pub from: Option<SimDuration>,
+    /// End of the time window for `--graph` [default: the end of the run]
+    #[arg(long, value_name = "TIME", requires = "graph")]
+    pub until: Option<SimDuration>,
+    /// Measure time in rounds of this length: `--spread --round 100ms`
+    #[arg(long, value_name = "TIME", requires = "spread")]
+    pub round: Option<SimDuration>,
+    /// Use a dark theme
+    #[arg(long)]
+    pub dark: bool,
+    /// Directory in which runs are saved
+    #[arg(long = "runs-dir", value_name = "DIR", default_value = "runs")]
+    pub runs: PathBuf,
+    /// Output file, `.svg` or `.png`
+    #[arg(short, long, value_name = "FILE", default_value = "plot.svg", value_parser = parse_image_path)]
+    pub output: PathBuf,
+    /// Overwrite a file that Stormglass did not create
+    #[arg(long)]
+    pub force: bool,
+}
+
+/// Draws one chart.
+pub fn plot(out: Console, registry: &Registry, args: &PlotArgs) -> Result<Exit, Error> {
+    if args.graph {
+        let [run] = args.results.as_slice() else {
+            return Err(Error::usage("`--graph` draws a single run"));
+        };
+        let window = [args.from, args.until];
+        let graph = graph::build_graph(registry, &args.runs, run, window)?;
+        out.print(graph::format_graph(&graph));
+        let bytes = match is_png(&args.output) {
+            true => Diagram(&graph).png(theme(args.dark), PNG_SCALE),
+            false => Diagram(&graph).svg(theme(args.dark)).into_bytes(),
+        };
+        write_file(out, &args.output, &bytes, args.force)?;
+        return Ok(Exit::Success);
+    }
+    let charts = if !args.over_time.is_empty() {
+        vec![over_time::build_chart(
+            registry,
+            &args.runs,
+            &args.results,
+            &args.over_time,
+        )?]
+    } else if args.spread || args.latency {
+        vec![build_trace_chart(out, args)?]
+    } else {
+        args.chart
+            .charts(&read_results(out, &args.runs, &args.results)?)?
+    };
+    write_charts(out, &charts, args.dark, &args.output, args.force)?;
+    Ok(Exit::Success)
+}
+
+/// Builds a chart from the traces of runs.
+fn build_trace_chart(out: Console, args: &PlotArgs) -> Result<Chart, Error> {
+    let mut traces = Vec::new();
+    for run in &args.results {
+        let (header, trace, _) = load_trace(out, &args.runs, run)?;
+        traces.push((header, trace));
+    }
+    let mut labeled_traces: Vec<LabeledTrace<'_>> = Vec::new();
+    for (header, trace) in &traces {
+        let name = format!("{} {}", header.name, header.params);
+        labeled_traces.push((name.trim().to_owned(), trace));
+    }
+    if args.spread {
+        runs::dissemination_chart(&labeled_traces, args.round.map(SimDuration::as_nanos))
+            .ok_or_else(|| Error::usage("no delivery was recorded in these runs"))
+    } else {
+        let message =
+            "cannot plot latency: no request in these runs led to a delivery on another node";
+        runs::latency_chart(&labeled_traces).ok_or_else(|| Error::usage(message))
+    }
+}

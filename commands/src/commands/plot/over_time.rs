@@ -1,0 +1,203 @@
+//! `stormglass plot --over-time`: plots metrics against virtual time, with the faults shaded.
+//!
+//! The run is re-executed and sampled, so the metrics need not be chosen in advance.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::ops::ControlFlow;
+use std::path::Path;
+
+use engine::trace::{TraceEvent, TraceEventKind, TraceSink};
+use kernel::time::SimTime;
+use scenarios::format::{MetricUnit, Overrides, Scenario, TraceLevel as Level, read};
+use scenarios::metrics::{MetricValue, split_label};
+use scenarios::registry::Registry;
+use scenarios::run::{self, RunOptions, fault_names};
+use scenarios::storage::run_directory;
+use viz::{Axis, Chart, Point, Series, Shade, Shape, Unit};
+
+use crate::error::Error;
+use crate::files;
+use crate::saved::time_series::{check_reproduced, parse_metrics, sample_points};
+
+/// File name of the table in a run directory.
+const CSV_FILE: &str = "over-time.csv";
+
+/// Builds the chart, and writes a table of the values into each run directory.
+pub fn build_chart(
+    registry: &Registry,
+    root: &Path,
+    runs: &[String],
+    requested: &[String],
+) -> Result<Chart, Error> {
+    let (mut values, mut shades, mut notes) = (Vec::new(), Vec::new(), Vec::new());
+    let mut axis: Option<(String, Unit)> = None;
+    let mut names = Vec::new();
+    for run in runs {
+        let (text, path) =
+            run_directory::read(root, run, run_directory::RESOLVED).map_err(Error::read)?;
+        let mut sources = files::library_sources(registry);
+        let source = sources.add(path.display().to_string(), text);
+        let read_result = read(&sources, source, &Overrides::default(), registry.entries());
+        let mut scenario = read_result
+            .scenario
+            .ok_or_else(|| files::unreadable_scenario(&path))?;
+        let expressions = parse_metrics(&scenario, requested)?;
+        let metric_names = expressions
+            .iter()
+            .map(|(expression, _)| expression.metric.clone());
+        scenario.measure.extend(metric_names);
+        names.push(format!("{}, seed {}", scenario.name, scenario.seed));
+        let options = RunOptions {
+            time_series: true,
+            skip_explanations: true,
+            ..RunOptions::default()
+        };
+        // Faults are shaded only for a single run, because the faults of several runs would overlap.
+        let is_single_run = runs.len() == 1;
+        let mut events = FaultEvents::default();
+        let outcome = if is_single_run {
+            scenario.trace = Level::Full;
+            run::run_into(&scenario, options, &mut events)
+        } else {
+            scenario.trace = Level::Off;
+            run::run(&scenario, options)
+        };
+        check_reproduced(root, run, &outcome)?;
+        let mut columns = Vec::new();
+        for (text, (expression, info)) in requested.iter().zip(&expressions) {
+            let (points, unit) = sample_points(&outcome, expression, info);
+            let (label, known) = axis.get_or_insert_with(|| (text.replace('_', " "), unit.clone()));
+            if *known != unit {
+                let error =
+                    format!("{label} and {text} have different units; plot them separately");
+                return Err(Error::usage(error));
+            }
+            let name = match (runs.len(), requested.len()) {
+                (1, 1) => String::new(),
+                (1, _) => text.clone(),
+                (_, 1) => scenario.name.clone(),
+                _ => format!("{}, {text}", scenario.name),
+            };
+            let column = match info.unit {
+                MetricUnit::Time => format!("{text}_ns"),
+                _ => text.clone(),
+            };
+            columns.push((column, points.clone()));
+            values.push(Series::new(&name, Shape::Curve, points));
+        }
+        // Ignore write errors, because the chart does not depend on the CSV file.
+        let _ = fs::write(path.with_file_name(CSV_FILE), to_csv(&columns));
+        if is_single_run {
+            (shades, notes) = fault_intervals(&scenario, &events, outcome.metrics.virtual_time_ns);
+        }
+    }
+    let (label, unit) = axis.unwrap_or_default();
+    // Metrics that differ only in their labels share a name.
+    let mut bases = requested.iter().map(|text| split_label(text).0);
+    let label = match bases.next() {
+        Some(base) if requested.len() > 1 && bases.all(|it| it == base) => base.replace('_', " "),
+        _ => label,
+    };
+    let time = Axis::linear("virtual time").with_unit(Unit::Nanoseconds);
+    let title = format!("{label} over time");
+    let is_ratio = unit == Unit::Fraction;
+    let mut y_axis = Axis::linear(&label).with_unit(unit);
+    if is_ratio {
+        y_axis = y_axis.with_range(0.0, 1.0);
+    }
+    Ok(Chart {
+        shades,
+        notes,
+        subtitle: names.join("; "),
+        ..Chart::from_series(&title, time, y_axis, values)
+    })
+}
+
+/// Formats one row per point, with times in milliseconds.
+fn to_csv(columns: &[(String, Vec<Point>)]) -> String {
+    let mut rows: BTreeMap<u64, Vec<String>> = BTreeMap::new();
+    for (index, (_, points)) in columns.iter().enumerate() {
+        for point in points.iter().filter(|point| point.y.is_finite()) {
+            let row = rows.entry(point.x.to_bits()).or_default();
+            row.resize(index, String::new());
+            row.push(point.y.to_string());
+        }
+    }
+    let names: Vec<&str> = columns.iter().map(|(name, _)| name.as_str()).collect();
+    let mut text = format!("time_ms,{}\n", names.join(","));
+    for (time, mut row) in rows {
+        row.resize(columns.len(), String::new());
+        let ms = f64::from_bits(time) / 1e6;
+        text.push_str(&format!("{ms},{}\n", row.join(",")));
+    }
+    text
+}
+
+/// A trace sink that keeps only the start and end events of faults.
+#[derive(Default)]
+struct FaultEvents(Vec<(SimTime, TraceEventKind)>);
+
+impl TraceSink for FaultEvents {
+    fn write_chunk(&mut self, chunk: &[TraceEvent], _: &[String]) -> ControlFlow<()> {
+        let events = chunk.iter().filter(|event| {
+            matches!(
+                event.kind,
+                TraceEventKind::Fault(_)
+                    | TraceEventKind::Crash(_)
+                    | TraceEventKind::FaultEnd(_)
+                    | TraceEventKind::Recover(_)
+            )
+        });
+        self.0.extend(events.map(|event| (event.at, event.kind)));
+        ControlFlow::Continue(())
+    }
+
+    fn finish(&mut self, _: u64) {}
+}
+
+/// Returns a shaded region for each interval in which a fault was active, and a note that names each such fault. Omits
+/// faults that were active for the whole run.
+fn fault_intervals(
+    scenario: &Scenario,
+    events: &FaultEvents,
+    end: u64,
+) -> (Vec<Shade>, Vec<String>) {
+    let mut intervals: BTreeMap<u32, Vec<(u64, u64)>> = BTreeMap::new();
+    for (time_ns, kind) in &events.0 {
+        let time_ns = time_ns.as_nanos();
+        match *kind {
+            TraceEventKind::Fault(fault) | TraceEventKind::Crash(fault) => {
+                let intervals = intervals.entry(fault).or_default();
+                if intervals.last().is_none_or(|(_, until)| *until < time_ns) {
+                    intervals.push((time_ns, end));
+                }
+            }
+            TraceEventKind::FaultEnd(fault) | TraceEventKind::Recover(fault) => {
+                if let Some((_, until)) = intervals.entry(fault).or_default().last_mut() {
+                    *until = time_ns;
+                }
+            }
+            _ => (),
+        }
+    }
+    let names = fault_names(scenario);
+    let (mut shades, mut notes) = (Vec::new(), Vec::new());
+    for (fault, intervals) in intervals {
+        let partial: Vec<_> = intervals
+            .into_iter()
+            .filter(|interval| *interval != (0, end))
+            .collect();
+        let name = usize::try_from(fault)
+            .ok()
+            .and_then(|index| names.get(index));
+        if let (Some(name), false) = (name, partial.is_empty()) {
+            notes.push(format!("Shaded: {name}."));
+        }
+        shades.extend(partial.into_iter().map(|(from, to)| Shade {
+            from: MetricValue::Integer(from).to_f64(),
+            to: MetricValue::Integer(to).to_f64(),
+        }));
+    }
+    (shades, notes)
+}

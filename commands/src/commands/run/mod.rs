@@ -1,0 +1,111 @@
+//! `stormglass run`: loads scenarios, runs them and reports the verdicts.
+
+mod seeds;
+
+use std::path::{Path, PathBuf};
+
+use clap::Args;
+use scenarios::registry::Registry;
+
+use crate::args::OverrideArgs;
+use crate::build_id::build_id;
+use crate::error::Error;
+use crate::exit::Exit;
+use crate::files;
+use crate::interrupt;
+use crate::output::console::Console;
+use crate::plan::plan_runs_in_ci;
+use crate::runner::{RunnerArgs, run_all, run_options};
+use crate::saved::bundle::unpack_scenarios;
+use crate::saved::time_series::parse_metrics;
+use crate::shell::{program_name, shell_quote};
+use seeds::{SeedSearchResult, Seeds, find_failing_seed};
+
+/// Arguments of `stormglass run`.
+#[derive(Clone, Debug, Args)]
+pub struct RunArgs {
+    /// Scenario files, directories, bundles, or `-` for standard input
+    #[arg(required = true, value_name = "PATH")]
+    pub files: Vec<PathBuf>,
+    /// Overrides
+    #[command(flatten)]
+    pub overrides: OverrideArgs,
+    /// Try these seeds in order, and stop at the first failure: `--seeds 1..=100`, `--seeds 1,5,9`, `--seeds 100`
+    #[arg(long, value_name = "SEEDS", conflicts_with_all = ["seed", "json", "profile", "junit", "snapshot", "update_snapshots"])]
+    pub seeds: Option<Seeds>,
+    /// Print a metric without asserting anything: `--measure 'p99(call_latency)'`. Can be repeated
+    #[arg(long, value_name = "METRIC", conflicts_with = "seeds")]
+    pub measure: Vec<String>,
+    /// Runner options
+    #[command(flatten)]
+    pub runner: RunnerArgs,
+    /// Succeed if there is nothing to run
+    #[arg(long)]
+    pub allow_empty: bool,
+}
+
+/// Runs scenarios.
+pub fn run(out: Console, registry: &Registry, args: &RunArgs) -> Result<Exit, Error> {
+    let files = unpack_scenarios(&args.runner.runs_dir, &args.files)?;
+    let (mut sources, mut planned) =
+        plan_runs_in_ci(out, registry, &files, &args.overrides, &args.runner.ci)?;
+    if args.overrides == OverrideArgs::default() {
+        let bundles = args
+            .files
+            .iter()
+            .zip(&files)
+            .filter(|(zip, file)| zip != file);
+        for (zip, file) in bundles {
+            let name = file.display().to_string();
+            for planned_run in planned
+                .iter_mut()
+                .filter(|planned_run| planned_run.file == name)
+            {
+                planned_run.reproduce_command = Some(format!(
+                    "{} run {}",
+                    program_name(),
+                    shell_quote(&zip.to_string_lossy())
+                ));
+                planned_run.bundle_dir = file.parent().map(Path::to_owned);
+            }
+        }
+    }
+    if planned.is_empty() {
+        let message = format!(
+            "nothing to run: {}",
+            files::no_scenarios_message(&args.files)
+        );
+        if !args.allow_empty {
+            let message = format!("{message} (use --allow-empty to treat this as success)");
+            return Err(Error::new(Exit::NothingToRun, message));
+        }
+        out.note(format_args!("note: {message}"));
+        return Ok(Exit::Success);
+    }
+    for planned_run in &mut planned {
+        let metrics = parse_metrics(&planned_run.scenario, &args.measure)?;
+        let names = metrics.into_iter().map(|(expression, _)| expression.metric);
+        planned_run.scenario.measure.extend(names);
+    }
+    let runner = RunnerArgs {
+        printed_metrics: args.measure.clone(),
+        ..args.runner.clone()
+    };
+    // Hash the executable now, because it may be replaced during the runs.
+    build_id(out);
+    interrupt::install_handler(!out.is_terminal());
+    if let Some(seeds) = &args.seeds {
+        if planned
+            .iter()
+            .any(|planned_run| planned_run.scenario.chaos().is_some())
+        {
+            out.note("note: only `stormglass check` injects faults for `Chaos`");
+        }
+        let options = run_options(&args.runner);
+        match find_failing_seed(out, registry, &mut sources, &planned, seeds, &options)? {
+            SeedSearchResult::Found(failed_run) => planned = vec![*failed_run],
+            SeedSearchResult::Finished(exit) => return Ok(exit),
+        }
+    }
+    Ok(run_all(out, &runner, &args.overrides, &sources, &planned))
+}

@@ -1,0 +1,148 @@
+//! `stormglass udp collect`: merges the recordings of separate nodes and checks them as one run.
+
+use std::path::PathBuf;
+
+use clap::Args;
+use cluster::{
+    RecordingFile, clock_uncertainty, consistency_error, create_run_directory, first_interruption,
+    last_activity, read_recordings, replay_recordings,
+};
+use engine::sim::StopReason;
+use kernel::property::Moment;
+use kernel::time::{SimDuration, SimTime};
+use scenarios::format::{Sources, StopWhen};
+use scenarios::registry::Registry;
+use scenarios::run::{ProtocolPanic, evaluate_outcome};
+use scenarios::storage::json;
+
+use super::report::{FinishedRun, simulate};
+use crate::error::Error;
+use crate::exit::Exit;
+use crate::output::console::Console;
+use crate::runner::print_fault_warnings;
+use crate::shell::{program_name, shell_quote};
+
+/// Arguments of `stormglass udp collect`.
+#[derive(Clone, Debug, Args)]
+pub struct CollectArgs {
+    /// Recording files or directories
+    #[arg(required = true, value_name = "RECORDING|DIR")]
+    pub recordings: Vec<PathBuf>,
+    /// Print one JSON document
+    #[arg(long)]
+    pub json: bool,
+    /// Directory in which runs are saved
+    #[arg(long = "runs-dir", value_name = "DIR", default_value = "runs")]
+    pub runs_dir: PathBuf,
+}
+
+/// Merges and checks the recordings.
+pub fn collect(out: Console, registry: &Registry, args: &CollectArgs) -> Result<Exit, Error> {
+    let mut recordings: Vec<RecordingFile> = Vec::new();
+    for path in &args.recordings {
+        let (files, notes) = read_recordings(path).map_err(Error::read)?;
+        recordings.extend(files);
+        for note in notes {
+            out.note(format_args!("note: {note}"));
+        }
+    }
+    let first = &recordings[0];
+    let mismatch = recordings
+        .iter()
+        .find(|recording| recording.contents.header.scenario != first.contents.header.scenario);
+    if let Some(mismatch) = mismatch {
+        let message = format!(
+            "{} and {} belong to different scenarios; collect one run at a time",
+            first.path.display(),
+            mismatch.path.display()
+        );
+        return Err(Error::usage(message));
+    }
+    let mut sources = Sources::new();
+    let mut scenario = first.scenario(&mut sources, registry).map_err(Error::io)?;
+    if let Some(message) = consistency_error(&scenario, &recordings) {
+        return Err(Error::usage(message));
+    }
+    let mut parts = replay_recordings(&scenario, &recordings)
+        .map_err(|divergence| Error::new(Exit::Nondeterminism, divergence))?;
+    let contents: Vec<_> = recordings.iter().map(|it| &it.contents).collect();
+    let (stop, stopped_at) = (scenario.stop, last_activity(&contents));
+    let limit = SimTime::ZERO.after(stop.at);
+    let is_stopped_early = parts.idle_since.is_none() && stopped_at < limit;
+    if is_stopped_early {
+        // The simulation must cover the same period to be comparable, and counts could still have grown.
+        scenario.stop.at = stopped_at.since(SimTime::ZERO);
+        scenario.stop.when = StopWhen::Quiescent;
+        for part in &mut parts.parts {
+            part.outcome.end_time = part.outcome.end_time.min(stopped_at);
+        }
+    }
+    let outcome = parts.merge(&scenario);
+    let simulated = simulate(&scenario);
+    let end = Moment {
+        at: outcome.end_time,
+        event: outcome.events,
+    };
+    let panicked = (outcome.stop_reason == StopReason::Panicked)
+        .then(|| ProtocolPanic::new(end, "from a recording".to_owned()));
+    let mut run = evaluate_outcome(&scenario, outcome, panicked, simulated.metrics.steps);
+    scenario.stop = stop;
+    let uncertainty = clock_uncertainty(&contents);
+    parts.apply_clock_uncertainty(&scenario, uncertainty, &mut run);
+    // The time limit also interrupts an idle node, if the clock of a peer is behind.
+    if let Some(at) = first_interruption(&contents).or(parts.idle_since.map(|_| limit)) {
+        // Use the earliest time that another clock may have shown.
+        let earliest = uncertainty.map_or(0, |it| at.as_nanos().saturating_sub(it.as_nanos()));
+        parts.apply_interruption(&scenario, SimTime::from_nanos(earliest), &mut run);
+    }
+    let clocks = match uncertainty {
+        Some(it) => format!("their clocks agree within {}", it.rounded()),
+        None => "their clocks are not synchronized".to_owned(),
+    };
+    let mut notes: Vec<String> = recordings
+        .iter()
+        .flat_map(|it| it.lifecycle(&scenario))
+        .collect();
+    if is_stopped_early && simulated.stop_reason == StopReason::Time {
+        notes.push(format!(
+            "the run and its simulation end at {}, so later requests and faults are not tested",
+            stopped_at.since(SimTime::ZERO).rounded()
+        ));
+    }
+    let [issued, planned] = [&run, &simulated].map(|it| it.metrics.counters.requests);
+    if issued < planned {
+        notes.push(format!(
+            "only {issued} of the {planned} requests in the simulation were issued"
+        ));
+    }
+    let summary = format!("{} recordings merged; {clocks}", recordings.len());
+    let path = |path: &PathBuf| shell_quote(&path.to_string_lossy());
+    let arguments: Vec<String> = args.recordings.iter().map(path).collect();
+    let (id, dir) = create_run_directory(&args.runs_dir, &scenario.name).map_err(Error::io)?;
+    let finished_run = FinishedRun {
+        sources: &sources,
+        scenario: &scenario,
+        run: &run,
+        simulated: &simulated,
+        loop_stats: &[],
+        deployment: &[&[summary][..], &notes].concat().join("\n  "),
+        separate_processes: true,
+        reproduce_command: &format!("{} udp collect {}", program_name(), arguments.join(" ")),
+        id: &id,
+        runs_dir: &args.runs_dir,
+    };
+    print_fault_warnings(out, &scenario, &run, false);
+    let mut document = finished_run.to_json();
+    document["notes"] = notes.into();
+    document["clock_uncertainty_ns"] = uncertainty.map(SimDuration::as_nanos).into();
+    finished_run.save(out, &document, 0).map_err(Error::io)?;
+    if args.json {
+        let text = json::document(vec![document]);
+        let text = serde_json::to_string_pretty(&text).unwrap_or_default();
+        out.print(format_args!("{text}\n"));
+    } else {
+        out.print(finished_run.render(out, None));
+        out.print(format_args!("saved      {}\n", dir.display()));
+    }
+    Ok(run.verdict.into())
+}

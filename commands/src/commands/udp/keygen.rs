@@ -1,0 +1,63 @@
+//! `stormglass udp keygen`: generates node keys and a peer list template.
+
+use std::fs::OpenOptions;
+use std::io::Write;
+use std::path::PathBuf;
+
+use clap::Args;
+use kernel::id::NodeId;
+use udp::keys::{self, KeyError};
+use udp::peers::Peers;
+
+use crate::args::parse_integer;
+use crate::error::Error;
+use crate::exit::Exit;
+use crate::output::console::Console;
+use crate::shell::shell_quote;
+
+/// Arguments of `stormglass udp keygen`.
+#[derive(Clone, Debug, Args)]
+pub struct KeygenArgs {
+    /// Directory to create
+    #[arg(value_name = "DIR")]
+    pub directory: PathBuf,
+    /// Number of nodes
+    #[arg(short = 'n', long = "count", value_name = "N", value_parser = parse_integer::<u32>)]
+    pub nodes: u32,
+    /// Cluster name
+    #[arg(long, value_name = "NAME", default_value = "stormglass")]
+    pub cluster: String,
+}
+
+/// Port of node 0 in the template.
+const BASE_PORT: u16 = 41_000;
+
+/// Writes the keys and the peer list.
+pub fn keygen(out: Console, args: &KeygenArgs) -> Result<Exit, Error> {
+    let nodes: Vec<NodeId> = (0..args.nodes).map(NodeId).collect();
+    if nodes.is_empty() || args.nodes > 10_000 {
+        return Err(Error::usage("--count must be between 1 and 10000"));
+    }
+    let node_keys = keys::generate(&args.directory, &nodes).map_err(|error| match error {
+        KeyError::Exists { .. } => Error::usage(error),
+        _ => Error::io(error),
+    })?;
+    let node_keys: Vec<_> = node_keys
+        .into_iter()
+        .map(|(node, key)| (node, Some(key)))
+        .collect();
+    let peers = Peers::local(&args.cluster, BASE_PORT, &node_keys).map_err(Error::usage)?;
+    let path = args.directory.join("peers.ron");
+    let mut options = OpenOptions::new();
+    let file = options.write(true).create_new(true).open(&path);
+    let result = file.and_then(|mut file| file.write_all(peers.to_string().as_bytes()));
+    result.map_err(|error| Error::file(&path, error))?;
+    let dir = shell_quote(&args.directory.to_string_lossy());
+    out.print(format_args!(
+        "created  {} keys ({dir}/node-0.key, ...); copy each key only to its node's host\n\
+         created  {dir}/peers.ron; fill in the real addresses, then copy it to every host\n\
+         run      stormglass udp node FILE --id 0 --peers {dir}/peers.ron --key {dir}/node-0.key --fresh\n",
+        args.nodes
+    ));
+    Ok(Exit::Success)
+}

@@ -1,0 +1,297 @@
+//! `stormglass udp node`: one node of a scenario, on this host.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::io;
+use std::path::PathBuf;
+use std::sync::atomic::Ordering;
+
+use clap::Args;
+use cluster::{Deployment, StartConditions, StopFlag, Supervisor};
+use engine::sim::{Counters, StopReason};
+use kernel::id::NodeId;
+use kernel::time::{SimDuration, SimTime};
+use scenarios::format::{LinkGuarantee, Scenario};
+use scenarios::registry::Registry;
+use udp::clock_sync::MissingPeers;
+use udp::event_loop::{BoundSockets, Listener, LoopCommand, LoopError, LoopStatus};
+use udp::peers::Peers;
+use udp::stats::LoopStats;
+use udp::store::OpenMode;
+
+use super::keys::load_keys;
+use crate::args::{OverrideArgs, parse_duration, parse_integer};
+use crate::error::Error;
+use crate::exit::Exit;
+use crate::interrupt;
+use crate::output::console::{Console, sanitize};
+use crate::plan;
+
+/// Arguments of `stormglass udp node`.
+#[derive(Clone, Debug, Args)]
+pub struct NodeArgs {
+    /// Scenario file, identical on all nodes
+    #[arg(value_name = "FILE")]
+    pub file: PathBuf,
+    /// Id of this node
+    #[arg(long, value_name = "N", value_parser = parse_integer::<u32>)]
+    pub id: u32,
+    /// Peer list with the address of every node
+    #[arg(long, value_name = "FILE")]
+    pub peers: PathBuf,
+    /// Key file of this node, if the peers have keys
+    #[arg(long, value_name = "FILE")]
+    pub key: Option<PathBuf>,
+    /// Database for the node's persistent state. On the first start, add `--fresh` to create the database.
+    #[arg(long, value_name = "FILE")]
+    pub state: Option<PathBuf>,
+    /// Start the node for the first time, with a new database
+    #[arg(long)]
+    pub fresh: bool,
+    /// Restart with a new database after the old one was lost
+    #[arg(long = "state-lost", conflicts_with = "fresh")]
+    pub lost: bool,
+    /// Overrides, the same for all nodes
+    #[command(flatten)]
+    pub overrides: OverrideArgs,
+    /// Do not inject delay, loss, duplication or corruption; node faults still apply
+    #[arg(long = "real-network")]
+    pub own_network: bool,
+    /// Time to keep running after SIGTERM or Ctrl-C
+    #[arg(long, value_name = "TIME", default_value = "1s", value_parser = parse_duration)]
+    pub drain: SimDuration,
+    /// Do not wait for the peers, and assume that the scenario began this long ago
+    #[arg(long, value_name = "TIME", value_parser = parse_duration)]
+    pub start_time: Option<SimDuration>,
+    /// Output directory for the recording
+    #[arg(short = 'o', long = "output", value_name = "DIR")]
+    #[arg(default_value = "runs/node")]
+    pub output_dir: PathBuf,
+}
+
+/// Runs one node.
+pub fn node(out: Console, registry: &Registry, args: &NodeArgs) -> Result<Exit, Error> {
+    let planned = plan::plan_node(out, registry, &args.file, &args.overrides)?;
+    if !args.peers.exists() {
+        return Err(Error::usage(format!(
+            "{}: no such file; `--peers` takes a peer list, which `stormglass udp keygen DIR -n COUNT` creates",
+            args.peers.display()
+        )));
+    }
+    let peers = Peers::read(&args.peers).map_err(Error::usage)?;
+    let scenario = &planned.scenario;
+    let nodes = scenario.nodes as usize;
+    if peers.addresses().len() != nodes {
+        return Err(Error::usage(format!(
+            "{} lists {} peers, but the scenario has {nodes} nodes",
+            args.peers.display(),
+            peers.addresses().len()
+        )));
+    }
+    if args.id >= scenario.nodes {
+        return Err(Error::usage(format!(
+            "--id {}: expected a node from 0 to {}",
+            args.id,
+            nodes - 1
+        )));
+    }
+    let id = NodeId(args.id);
+    let keys = load_keys(id, args.key.as_deref(), &peers).map_err(Error::usage)?;
+    let secure_links = match scenario.links.is_encrypted() {
+        true => Some("encrypted"),
+        false => {
+            (scenario.links.guarantee() == LinkGuarantee::Authenticated).then_some("authenticated")
+        }
+    };
+    if let (Some(links), None) = (secure_links, &keys) {
+        return Err(Error::usage(format!(
+            "this scenario uses {links} links, but the peers have no keys; generate them with `stormglass udp keygen`"
+        )));
+    }
+    if peers.multicast().is_some() && keys.is_some() {
+        out.note(
+            "note: authenticated datagrams have one receiver, so the multicast address is not used",
+        );
+    }
+    if args.fresh && args.output_dir.join(format!("{id}-0.recording")).exists() {
+        return Err(Error::usage(format!(
+            "{} holds an earlier run of {id}. To start a new run, remove that directory or pass another one with `-o DIR`. \
+                To restart the node within that run, omit --fresh.",
+            args.output_dir.display()
+        )));
+    }
+    fs::create_dir_all(&args.output_dir).map_err(|error| Error::file(&args.output_dir, error))?;
+    let state = args.state.clone();
+    let deployment = Deployment {
+        scenario,
+        file: &planned.file,
+        local_nodes: BTreeSet::from([id]),
+        first_node: id,
+        cluster: peers.cluster().to_owned(),
+        addresses: peers.addresses(),
+        group: peers.multicast(),
+        keys,
+        state_path: state.unwrap_or_else(|| args.output_dir.join(format!("{id}.redb"))),
+        open_mode: match (args.fresh, args.lost) {
+            (true, _) => OpenMode::Fresh,
+            (_, true) => OpenMode::Lost,
+            _ => OpenMode::Existing,
+        },
+        directory: args.output_dir.clone(),
+        name: id.to_string(),
+        own_network: args.own_network,
+    };
+    run_standalone(out, deployment, args).map_err(Error::io)
+}
+
+/// Runs a standalone node.
+fn run_standalone(
+    out: Console,
+    deployment: Deployment<'_>,
+    args: &NodeArgs,
+) -> Result<Exit, LoopError> {
+    let stop = interrupt::install_shutdown_handler();
+    let (id, scenario) = (deployment.first_node, deployment.scenario);
+    out.note(format_args!(
+        "{id} of {} at {}, cluster {:?}; recording in {}",
+        deployment.addresses.len(),
+        deployment.addresses[id.index()],
+        deployment.cluster,
+        args.output_dir.display()
+    ));
+    let mut listener = StandaloneListener {
+        supervisor: Supervisor::new(&deployment, stop, args.drain)?,
+        out,
+        scenario,
+    };
+    let state_path = deployment.state_path.clone();
+    let result = deployment.run(&mut listener, |sockets| {
+        start(out, scenario, args, sockets, stop)
+    });
+    let outcome = match (result, interrupt::requested_exit()) {
+        (Err(LoopError::Io(error)), Some(exit)) if error.kind() == io::ErrorKind::Interrupted => {
+            // The node never ran, so the same command must be able to create the database again.
+            if args.fresh || args.lost {
+                fs::remove_file(state_path)?;
+            }
+            return Ok(exit);
+        }
+        (result, _) => result?,
+    };
+    let (counters, counts) = (&outcome.outcome.counters, &outcome.loop_outcome.stats);
+    out.print(format_args!(
+        "{id}: {} messages sent, {} received, {} indications; {} datagrams sent, {} received\n",
+        counters.messages,
+        counters.received,
+        counters.indications,
+        counts.sockets.sent,
+        counts.sockets.received
+    ));
+    listener.supervisor.finish()?;
+    Ok(
+        match (
+            interrupt::requested_exit(),
+            outcome.loop_outcome.stop_reason,
+        ) {
+            (Some(exit), _) => exit,
+            (None, StopReason::Panicked) => Exit::Panicked,
+            (None, StopReason::Events | StopReason::Memory) => Exit::Inconclusive,
+            (None, _) => Exit::Success,
+        },
+    )
+}
+
+/// Waits for the peers, unless the start time is given, and returns the start conditions.
+fn start(
+    out: Console,
+    scenario: &Scenario,
+    args: &NodeArgs,
+    sockets: &mut BoundSockets,
+    stop: &StopFlag,
+) -> Result<StartConditions, LoopError> {
+    let conditions = |start_time| match args.fresh {
+        true => StartConditions {
+            start_time,
+            ..StartConditions::first_start()
+        },
+        false => StartConditions::restart(scenario, start_time),
+    };
+    let hash = crc32fast::hash(scenario.identity().as_bytes()).into();
+    if let Some(elapsed) = args.start_time {
+        return Ok(StartConditions {
+            clock: Some(sockets.assume_time(hash, elapsed)?),
+            ..conditions(SimTime::ZERO.after(elapsed))
+        });
+    }
+    let mut reported = MissingPeers::default();
+    let (clock, alignment) = sockets.synchronize_clock(hash, |missing| {
+        if !missing.all.is_empty() && *missing != reported {
+            reported = missing.clone();
+            let name = |peer: &NodeId| match missing.mismatched.contains(peer) {
+                true => {
+                    format!("{peer} (it runs a different scenario; use the same file and options)")
+                }
+                false => peer.to_string(),
+            };
+            let names: Vec<String> = missing.all.iter().map(name).collect();
+            out.note(format_args!(
+                "waiting for {}; to start without waiting, pass --start-time",
+                names.join(", ")
+            ));
+        }
+        match stop.load(Ordering::Relaxed) {
+            true => Err(io::ErrorKind::Interrupted.into()),
+            false => Ok(()),
+        }
+    })?;
+    let now = clock.now();
+    out.note(match now == SimTime::ZERO {
+        true => "all nodes are up; the scenario begins".to_owned(),
+        false => format!(
+            "joining a run that began {} ago",
+            now.since(SimTime::ZERO).rounded()
+        ),
+    });
+    Ok(StartConditions {
+        clock: Some(clock),
+        alignment: Some(alignment).filter(|it| !it.is_manual()),
+        // A new node that starts late must not skip its part of the workload.
+        ..conditions(if args.fresh { SimTime::ZERO } else { now })
+    })
+}
+
+/// The event loop listener of a node that was started by hand.
+struct StandaloneListener<'a> {
+    supervisor: Supervisor,
+    out: Console,
+    scenario: &'a Scenario,
+}
+
+impl Listener for StandaloneListener<'_> {
+    fn command(&mut self, status: &LoopStatus) -> LoopCommand {
+        self.supervisor.command(status)
+    }
+
+    fn on_indication(&mut self, now: SimTime, node: NodeId, bytes: &[u8]) {
+        if !self.out.is_quiet()
+            && let Some(text) = (self.scenario.protocol.entry.describe_indication)(bytes)
+        {
+            let time = format!("{now}ms");
+            self.out.print(format_args!(
+                "{time:>12}  {node}  deliver  {}\n",
+                sanitize(&text)
+            ));
+        }
+    }
+
+    fn on_crash(&mut self, node: NodeId, fault: u32, _: Option<(SimTime, bool)>) {
+        self.out.note(format_args!(
+            "{node} crashes now (faults[{fault}]); restart it without --fresh"
+        ));
+        udp::platform::crash();
+    }
+
+    fn on_metrics(&mut self, now: SimTime, counts: &LoopStats, counters: &Counters) {
+        self.supervisor.on_metrics(now, counts, counters);
+    }
+}

@@ -1,0 +1,311 @@
+//! `stormglass udp run`: runs all nodes of a scenario on this host and checks its assertions.
+
+use std::env;
+use std::io;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::time::Instant;
+
+use clap::Args;
+use cluster::{
+    NODES_MAX, RealRun, StopFlag, bind_addresses, create_run_directory, multicast_group,
+};
+use kernel::time::SimDuration;
+use scenarios::format::Sources;
+use scenarios::registry::Registry;
+use scenarios::run::{Run, Verdict, evaluate_outcome};
+use scenarios::storage::json;
+use udp::event_loop::LoopError;
+
+use super::report::{FinishedRun, simulate};
+use crate::args::{OverrideArgs, parse_duration};
+use crate::build_id::build_id;
+use crate::error::Error;
+use crate::exit::Exit;
+use crate::files;
+use crate::interrupt;
+use crate::output::console::Console;
+use crate::output::progress::Progress;
+use crate::output::run_report;
+use crate::plan::{self, PlannedRun};
+use crate::runner::print_fault_warnings;
+use crate::shell::{program_name, shell_join};
+
+/// Arguments of `stormglass udp run`.
+#[derive(Clone, Debug, Args)]
+pub struct UdpRunArgs {
+    /// Scenario files, directories, or `-` for standard input
+    #[arg(required = true, value_name = "PATH")]
+    pub files: Vec<PathBuf>,
+    /// Overrides
+    #[command(flatten)]
+    pub overrides: OverrideArgs,
+    /// Run each node in its own process; a crash kills that process
+    #[arg(long)]
+    pub processes: bool,
+    /// Do not inject delay, loss, duplication or corruption; node faults still apply
+    #[arg(long = "real-network")]
+    pub own_network: bool,
+    /// IPv4 or IPv6 address to bind
+    #[arg(long, value_name = "IP", default_value = "127.0.0.1")]
+    pub bind: std::net::IpAddr,
+    /// Port of node 0; node i uses this port + i [default: any free ports]
+    #[arg(long, value_name = "PORT")]
+    pub port: Option<u16>,
+    /// Skip scenarios that take longer than this in virtual time
+    #[arg(long = "max-duration", value_name = "TIME", value_parser = parse_duration)]
+    pub longest: Option<SimDuration>,
+    /// Time to keep running after SIGTERM or Ctrl-C
+    #[arg(long, value_name = "TIME", default_value = "1s", value_parser = parse_duration)]
+    pub drain: SimDuration,
+    /// Print one JSON document
+    #[arg(long)]
+    pub json: bool,
+    /// Directory in which runs are saved
+    #[arg(long = "runs-dir", value_name = "DIR", default_value = "runs")]
+    pub runs_dir: PathBuf,
+    /// Succeed if there is nothing to run
+    #[arg(long)]
+    pub allow_empty: bool,
+}
+
+/// If a run is expected to take at least this many seconds, its duration is printed before it starts.
+const LONG_RUN_SECONDS: u64 = 3;
+
+/// Runs scenarios on real sockets.
+pub fn run(out: Console, registry: &Registry, args: &UdpRunArgs) -> Result<Exit, Error> {
+    let (sources, planned) = plan::plan_runs(out, registry, &args.files, &args.overrides)?;
+    let has_scenarios = !planned.is_empty();
+    let mut selected = Vec::new();
+    for planned in planned {
+        let nodes = planned.scenario.nodes;
+        if args.processes && nodes > NODES_MAX {
+            out.note(format_args!(
+                "note: {} has {nodes} nodes and is skipped: --processes starts at most {} processes",
+                planned.scenario.name,
+                NODES_MAX
+            ));
+            continue;
+        }
+        let simulated = simulate(&planned.scenario);
+        let duration = SimDuration::from_nanos(simulated.metrics.virtual_time_ns);
+        if args.longest.is_none_or(|longest| duration <= longest) {
+            selected.push((planned, simulated));
+        } else {
+            out.note(format_args!(
+                "note: {} takes {} and is skipped (--max-duration)",
+                planned.scenario.name,
+                duration.rounded()
+            ));
+        }
+    }
+    if selected.is_empty() {
+        let message = if has_scenarios {
+            "nothing to run: all scenarios were skipped".to_owned()
+        } else {
+            format!(
+                "nothing to run: {}",
+                files::no_scenarios_message(&args.files)
+            )
+        };
+        let message = format!("{message} (use --allow-empty to treat this as success)");
+        if !args.allow_empty {
+            return Err(Error::unlabeled(Exit::NothingToRun, message));
+        }
+        out.eprintln(message);
+        return Ok(Exit::Success);
+    }
+    // Hash the executable now, because it may be replaced during the runs.
+    build_id(out);
+    let stop = interrupt::install_shutdown_handler();
+    let mut worst_exit = Exit::Success;
+    let mut documents = Vec::new();
+    let mut counts = run_report::VerdictCounts::default();
+    let names = selected
+        .iter()
+        .map(|(planned, _)| planned.scenario.name.chars().count());
+    let name_width = names.max().filter(|_| selected.len() > 1);
+    let mut progress = Progress::new(selected.len(), args.json || out.is_quiet());
+    for (planned, simulated) in &selected {
+        progress.set_message(&planned.scenario.name);
+        let duration = simulated.metrics.virtual_time_ns / 1_000_000_000;
+        if duration >= LONG_RUN_SECONDS && name_width.is_none() {
+            out.note(format_args!("this run takes about {duration} s"));
+        }
+        let mut output = String::new();
+        let udp_run = RunCommand {
+            out,
+            args,
+            sources: &sources,
+            stop,
+            name_width,
+        };
+        match udp_run.run(planned, simulated) {
+            Ok((verdict, text, document)) => {
+                if counts.last_was_one_line() && verdict != Verdict::Pass {
+                    output.push('\n');
+                }
+                output.push_str(&text);
+                counts.add(verdict);
+                worst_exit = worst_exit.worst(verdict.into());
+                documents.push(document);
+            }
+            Err(failure) => {
+                let exit = match &failure {
+                    LoopError::Io(error) if error.kind() == io::ErrorKind::InvalidInput => {
+                        Exit::Usage
+                    }
+                    _ => Exit::Io,
+                };
+                let error = Error::new(exit, format!("{}: {failure}", planned.scenario.name));
+                progress.suspend(|| worst_exit = worst_exit.worst(out.report(error)));
+            }
+        }
+        progress.suspend(|| {
+            if !args.json {
+                out.print(output);
+            }
+        });
+        progress.increment();
+        if let Some(exit) = interrupt::requested_exit() {
+            out.eprintln("interrupted: this run was stopped, and the rest were skipped");
+            worst_exit = exit;
+            break;
+        }
+    }
+    progress.finish();
+    if args.json {
+        let text = serde_json::to_string_pretty(&json::document(documents)).unwrap_or_default();
+        out.print(format_args!("{text}\n"));
+    } else if name_width.is_some() {
+        out.print(counts.summary_line(out));
+    }
+    Ok(worst_exit)
+}
+
+/// The context that all runs of a command share.
+struct RunCommand<'a> {
+    out: Console,
+    args: &'a UdpRunArgs,
+    sources: &'a Sources,
+    stop: &'a StopFlag,
+    name_width: Option<usize>,
+}
+
+impl RunCommand<'_> {
+    /// Executes one run, and returns its verdict, report and JSON document.
+    fn run(
+        &self,
+        planned: &PlannedRun,
+        simulated: &Run,
+    ) -> Result<(Verdict, String, serde_json::Value), LoopError> {
+        let RunCommand {
+            out,
+            args,
+            sources,
+            stop,
+            name_width,
+        } = *self;
+        let scenario = &planned.scenario;
+        if args.processes && planned.file == "-" {
+            let text = "--processes needs a file: standard input cannot be read by every node";
+            return Err(usage_error(text.to_owned()));
+        }
+        let (id, dir) = create_run_directory(&args.runs_dir, &scenario.name)?;
+        let addresses = bind_addresses(args.bind, args.port, scenario.nodes);
+        let addresses = addresses.map_err(|error| match error.kind() {
+            io::ErrorKind::InvalidInput => usage_error(format!("--port {error}")),
+            _ => LoopError::Io(error),
+        })?;
+        let deployment = format!(
+            "{} nodes on {}, {}; {}",
+            scenario.nodes,
+            args.bind,
+            if args.processes {
+                "one process per node"
+            } else {
+                "one process"
+            },
+            if args.own_network {
+                "only node faults are injected"
+            } else {
+                "the scenario's network and faults are applied at the sockets, on top of the real network"
+            }
+        );
+        let udp_run = RealRun {
+            scenario,
+            file: &planned.file,
+            directory: &dir,
+            group: multicast_group(scenario, args.bind),
+            addresses,
+            own_network: args.own_network,
+            drain: args.drain,
+            stop,
+        };
+        let arguments = plan::reproduce_arguments(planned, &args.overrides);
+        let start_time = Instant::now();
+        let result = if args.processes {
+            udp_run.in_processes(&|| child_command(&arguments, &dir))?
+        } else {
+            udp_run.in_one_process()?
+        };
+        let wall_ms = u64::try_from(start_time.elapsed().as_millis()).unwrap_or(u64::MAX);
+        let mut run = evaluate_outcome(
+            scenario,
+            result.outcome,
+            result.panicked,
+            simulated.metrics.steps,
+        );
+        if interrupt::requested_exit().is_some() && run.verdict == Verdict::Pass {
+            run.verdict = Verdict::Inconclusive;
+        }
+        let mut reproduce = format!("{} udp run {}", program_name(), shell_join(&arguments));
+        for (flag, is_set) in [
+            (" --processes", args.processes),
+            (" --real-network", args.own_network),
+        ] {
+            if is_set {
+                reproduce.push_str(flag);
+            }
+        }
+        let finished_run = FinishedRun {
+            sources,
+            scenario,
+            run: &run,
+            simulated,
+            loop_stats: &result.counts,
+            deployment: &deployment,
+            separate_processes: args.processes,
+            reproduce_command: &reproduce,
+            id: &id,
+            runs_dir: &args.runs_dir,
+        };
+        print_fault_warnings(out, scenario, &run, false);
+        let document = finished_run.to_json();
+        finished_run.save(out, &document, wall_ms)?;
+        let mut text = finished_run.render(out, name_width);
+        if name_width.is_none() {
+            let (flag, program) = (run_report::runs_flag(&args.runs_dir), program_name());
+            text.push_str(&format!(
+                "view       {program} trace latest{flag}\n\
+                 replay     {program} udp replay latest{flag}\n\
+                 saved      {}\n",
+                dir.display()
+            ));
+        }
+        Ok((run.verdict, text, document))
+    }
+}
+
+/// Returns the command that starts one node. `arguments` select its scenario.
+fn child_command(arguments: &[String], dir: &Path) -> io::Result<Command> {
+    let mut command = Command::new(env::current_exe()?);
+    command.args(["udp", "child"]).args(arguments);
+    command.arg("--output").arg(dir);
+    Ok(command)
+}
+
+/// Wraps a message in an error that the caller reports as a usage error.
+fn usage_error(text: String) -> LoopError {
+    io::Error::new(io::ErrorKind::InvalidInput, text).into()
+}

@@ -1,0 +1,144 @@
+//! `stormglass view`: writes an HTML page for a run, for sweeps or for a directory of runs.
+
+mod report;
+mod run_index;
+
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+
+use clap::Args;
+use engine::trace::first_difference;
+use scenarios::registry::Registry;
+use viz::view::{ViewerRun, render_html};
+
+use crate::args::chart::ChartArgs;
+use crate::error::Error;
+use crate::exit::Exit;
+use crate::output::console::Console;
+use crate::output::write::{check_overwrite, write_file};
+use crate::saved::results::results_dir;
+use crate::saved::viewer::load_run;
+
+/// Arguments of `stormglass view`.
+#[derive(Clone, Debug, Args)]
+pub struct ViewArgs {
+    /// Runs, bundles, sweeps, a directory of runs, or `latest`. Two runs are shown side by side, and sweeps share their axes.
+    #[arg(default_value = "latest")]
+    pub run: Vec<String>,
+    /// Metrics to plot over time in the viewer, such as `throughput` or `p99(call_latency)`
+    #[arg(long, value_name = "METRIC")]
+    pub over_time: Vec<String>,
+    /// Output file [default: `view.html` in the directory of the first argument]
+    #[arg(short, long, value_name = "FILE")]
+    pub output: Option<PathBuf>,
+    /// Open the page in a browser
+    #[arg(long)]
+    pub open: bool,
+    /// Directory in which runs are saved
+    #[arg(long = "runs-dir", value_name = "DIR", default_value = "runs")]
+    pub runs: PathBuf,
+    /// Overwrite a file that Stormglass did not create
+    #[arg(long)]
+    pub force: bool,
+    /// Options for the charts of sweeps
+    #[command(flatten, next_help_heading = "Charts of sweeps")]
+    pub chart: ChartArgs,
+}
+
+/// Writes the page.
+pub fn view(out: Console, registry: &Registry, args: &ViewArgs) -> Result<Exit, Error> {
+    let dirs: Vec<PathBuf> = args
+        .run
+        .iter()
+        .map(|it| results_dir(&args.runs, it))
+        .collect();
+    let has_sweep = dirs.iter().any(|dir| dir.join("sweep.json").is_file());
+    let is_index = matches!(&dirs[..], [dir] if run_index::is_runs_directory(dir));
+    if !has_sweep && args.chart != ChartArgs::default() {
+        return Err(Error::usage(
+            "the chart options apply to sweeps; to plot a metric of a run, use `--over-time METRIC`",
+        ));
+    }
+    let (html, output) = if has_sweep || is_index {
+        if !args.over_time.is_empty() {
+            return Err(Error::usage(
+                "`--over-time` applies to a run; to plot a metric of a sweep, use `-y METRIC`",
+            ));
+        }
+        let output = args.output.clone().unwrap_or_else(|| default_output(&dirs));
+        check_overwrite(&output, args.force)?;
+        let html = match has_sweep {
+            true => report::render_sweeps(out, registry, args, &output)?,
+            false => report::render_runs(out, registry, &dirs[0], &output)?,
+        };
+        (html, output)
+    } else {
+        render_traces(out, registry, args)?
+    };
+    write_file(out, &output, html.as_bytes(), args.force)?;
+    if args.open {
+        open_in_browser(&output)?;
+    }
+    Ok(Exit::Success)
+}
+
+/// Returns the trace viewer for one or more runs, and its path.
+fn render_traces(
+    out: Console,
+    registry: &Registry,
+    args: &ViewArgs,
+) -> Result<(String, PathBuf), Error> {
+    let (mut loaded, mut dirs) = (Vec::new(), Vec::new());
+    for run in &args.run {
+        let (mut loaded_run, dir) = load_run(out, registry, &args.runs, run)?;
+        let series = loaded_run.time_series(&args.over_time)?;
+        loaded.push((loaded_run, series));
+        dirs.push(dir);
+    }
+    let mut viewer_data: Vec<ViewerRun<'_>> = loaded
+        .iter()
+        .map(|(loaded_run, series)| loaded_run.viewer_data(series))
+        .collect();
+    if let [loaded_run, other_run] = viewer_data.as_mut_slice()
+        && let Some([first, second]) = first_difference(loaded_run.trace, other_run.trace)
+    {
+        (loaded_run.diverges_at, other_run.diverges_at) =
+            (first.map(|event| event.id), second.map(|event| event.id));
+    }
+    let output = args.output.clone().unwrap_or_else(|| default_output(&dirs));
+    Ok((render_html(&viewer_data), output))
+}
+
+/// Returns the default output path, in the directory of the first run.
+fn default_output(dirs: &[PathBuf]) -> PathBuf {
+    let Some((first, others)) = dirs.split_first() else {
+        return PathBuf::new();
+    };
+    let suffix = others.iter().filter_map(|dir| dir.file_name());
+    let suffix: String = suffix
+        .map(|name| format!("-with-{}", name.to_string_lossy()))
+        .collect();
+    first.join(format!("view{suffix}.html"))
+}
+
+/// Opens a file in the default browser.
+fn open_in_browser(page: &Path) -> Result<(), Error> {
+    let program = match std::env::consts::OS {
+        "macos" => "open",
+        "windows" => "explorer",
+        _ => "xdg-open",
+    };
+    let mut command = Command::new(program);
+    command
+        .arg(page)
+        .stdout(Stdio::null())
+        .stderr(Stdio::null());
+    match command.status() {
+        // The Windows opener always returns a nonzero status.
+        Ok(status) if status.success() || program == "explorer" => Ok(()),
+        _ => Err(Error::io(format!(
+            "`{program}` could not open {}",
+            page.display()
+        ))),
+    }
+}

@@ -1,0 +1,318 @@
+//! Terminal output: results go to standard output, and diagnostics and progress to standard error.
+
+use std::borrow::Cow;
+use std::fmt::Display;
+use std::io::{self, IsTerminal, Write};
+use std::process::exit;
+use std::sync::{Mutex, PoisonError};
+
+use kernel::text::is_printable;
+
+use crate::error::Error;
+use crate::exit::Exit;
+
+/// The color mode.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum)]
+pub enum ColorChoice {
+    /// On a terminal, unless `NO_COLOR` is set.
+    #[default]
+    Auto,
+    /// Always use colors.
+    Always,
+    /// Never use colors.
+    Never,
+}
+
+/// A handle to standard output and standard error.
+#[derive(Clone, Copy, Debug)]
+pub struct Console {
+    color: bool,
+    color_errors: bool,
+    quiet: bool,
+    exits_on_closed_pipe: bool,
+    /// The buffer that replaces both streams in a test.
+    capture: Option<&'static Mutex<String>>,
+    /// The buffer that receives a copy of the results.
+    transcript: Option<&'static Mutex<String>>,
+    /// Whether results go only to the transcript.
+    hides_results: bool,
+}
+
+impl Console {
+    /// Determines the color and verbosity settings.
+    pub fn new(color: ColorChoice, quiet: bool) -> Console {
+        // A Windows console interprets escape sequences only after they have been enabled.
+        let supports_ansi = anstyle_query::windows::enable_ansi_colors().unwrap_or(true);
+        let use_color = |is_terminal: bool| match color {
+            ColorChoice::Always => true,
+            ColorChoice::Never => false,
+            ColorChoice::Auto if anstyle_query::no_color() => false,
+            ColorChoice::Auto => (is_terminal && supports_ansi) || anstyle_query::clicolor_force(),
+        };
+        Console {
+            color: use_color(io::stdout().is_terminal()),
+            color_errors: use_color(io::stderr().is_terminal()),
+            quiet,
+            exits_on_closed_pipe: false,
+            capture: None,
+            transcript: None,
+            hides_results: false,
+        }
+    }
+
+    /// Returns a console that appends all output to `buffer`.
+    pub const fn capturing(buffer: &'static Mutex<String>) -> Console {
+        Console {
+            color: false,
+            color_errors: false,
+            quiet: false,
+            exits_on_closed_pipe: false,
+            capture: Some(buffer),
+            transcript: None,
+            hides_results: false,
+        }
+    }
+
+    /// Calls `work`, and returns its result and the text that it printed to standard output. If `hide` is set, that text
+    /// is not printed.
+    pub fn record<T>(self, hide: bool, work: impl FnOnce(Console) -> T) -> (T, String) {
+        // A console is `Copy`, so it cannot own its buffer. Only the empty buffer is leaked.
+        let buffer: &Mutex<String> = Box::leak(Box::default());
+        let result = work(Console {
+            transcript: Some(buffer),
+            hides_results: hide,
+            ..self
+        });
+        let mut text = buffer.lock().unwrap_or_else(PoisonError::into_inner);
+        (result, std::mem::take(&mut text))
+    }
+
+    /// Returns whether the output goes to a test. A test has no command line, so reports suggest no commands.
+    pub const fn is_captured(self) -> bool {
+        self.capture.is_some()
+    }
+
+    /// Appends `text` to the buffer, if there is one. Returns whether there is.
+    fn try_capture(self, text: &str) -> bool {
+        let buffer = self
+            .capture
+            .map(|buffer| buffer.lock().unwrap_or_else(PoisonError::into_inner));
+        buffer.map(|mut buffer| buffer.push_str(text)).is_some()
+    }
+
+    /// Returns a copy that exits with code 0 when standard output is a closed pipe. Use it only for commands whose exit
+    /// code is not a verdict.
+    pub const fn exiting_on_closed_pipe(self) -> Console {
+        Console {
+            exits_on_closed_pipe: true,
+            ..self
+        }
+    }
+
+    /// Returns a copy that writes results without colors.
+    pub const fn without_color(self) -> Console {
+        Console {
+            color: false,
+            ..self
+        }
+    }
+
+    /// Returns whether diagnostics are colored.
+    pub const fn colors_errors(self) -> bool {
+        self.color_errors
+    }
+
+    /// Returns whether standard output is a terminal. Wall-clock time is printed only on a terminal.
+    pub fn is_terminal(self) -> bool {
+        io::stdout().is_terminal()
+    }
+
+    /// Returns the terminal width in columns, if standard output is a terminal.
+    pub fn width(self) -> Option<u16> {
+        terminal_size::terminal_size_of(io::stdout()).map(|(width, _)| width.0)
+    }
+
+    /// Applies a style to `text` if colors are enabled.
+    pub fn style(self, style: Style, text: impl Display) -> String {
+        if self.color {
+            format!("\u{1b}[{}m{text}\u{1b}[0m", style as u8)
+        } else {
+            text.to_string()
+        }
+    }
+
+    /// Writes to standard output. A closed pipe is ignored, and any other error exits with code 74.
+    pub fn print(self, text: impl Display) {
+        let text = escape_control_characters(text.to_string(), self.color);
+        if let Some(transcript) = self.transcript {
+            transcript
+                .lock()
+                .unwrap_or_else(PoisonError::into_inner)
+                .push_str(&without_colors(&text));
+        }
+        if !self.hides_results && !self.try_capture(&text) {
+            self.write_bytes(text.as_bytes());
+        }
+    }
+
+    /// Writes binary data to standard output.
+    pub fn write_bytes(self, bytes: &[u8]) {
+        let result = io::stdout().lock().write_all(bytes);
+        match result.and_then(|()| io::stdout().lock().flush()) {
+            Ok(()) => (),
+            Err(error) if error.kind() == io::ErrorKind::BrokenPipe => {
+                if self.exits_on_closed_pipe {
+                    exit(0);
+                }
+            }
+            Err(error) => {
+                let error = Error::io(format!("cannot write to standard output: {error}"));
+                exit(self.report(error).code());
+            }
+        }
+    }
+
+    /// Prints an error and returns its exit status. Commands call this only if they continue after the error.
+    pub fn report(self, error: Error) -> Exit {
+        self.eprintln(error.message);
+        error.exit
+    }
+
+    /// Writes a line to standard error.
+    pub fn eprintln(self, text: impl Display) {
+        let line = escape_control_characters(format!("{text}\n"), self.color_errors);
+        if !self.try_capture(&line) {
+            // If standard error is closed, there is nowhere to report the failure.
+            let _ = io::stderr().lock().write_all(line.as_bytes());
+        }
+    }
+
+    /// Returns whether progress is hidden, because `--quiet` is set or the output is captured.
+    pub const fn is_quiet(self) -> bool {
+        self.quiet || self.is_captured()
+    }
+
+    /// Writes a note that `--quiet` silences.
+    pub fn note(self, text: impl Display) {
+        if !self.quiet {
+            self.eprintln(text);
+        }
+    }
+}
+
+/// Escapes control characters and bidirectional overrides as JSON does, so that untrusted text cannot control the
+/// terminal. If `color` is true, keeps the escape sequences that only set a color or intensity.
+fn escape_control_characters(text: String, color: bool) -> String {
+    let is_safe = |c: char| matches!(c, '\n' | '\t') || is_printable(c);
+    if text.chars().all(is_safe) {
+        return text;
+    }
+    let mut result = String::with_capacity(text.len());
+    for (index, c) in text.char_indices() {
+        let rest = &text[index..];
+        if is_safe(c) || rest.starts_with("\r\n") || color && starts_with_color(rest) {
+            result.push(c);
+        } else {
+            result.push_str(&format!("\\u{:04x}", u32::from(c)));
+        }
+    }
+    result
+}
+
+/// Removes the escape sequences that [`escape_control_characters`] keeps.
+fn without_colors(text: &str) -> String {
+    let mut parts = text.split('\u{1b}');
+    let first = parts.next();
+    first
+        .into_iter()
+        .chain(parts.map(|part| part.split_once('m').map_or(part, |(_, rest)| rest)))
+        .collect()
+}
+
+fn starts_with_color(text: &str) -> bool {
+    matches!(
+        text.as_bytes(),
+        [0x1b, b'[', b'0'..=b'2', b'm', ..] | [0x1b, b'[', b'3' | b'9', b'1'..=b'7', b'm', ..]
+    )
+}
+
+/// Escapes untrusted text so that it fits on one terminal line.
+pub fn sanitize(text: &str) -> Cow<'_, str> {
+    if text.chars().all(is_printable) {
+        return Cow::Borrowed(text);
+    }
+    let escape = |c: char| match is_printable(c) {
+        true => c.to_string(),
+        false => c.escape_unicode().to_string(),
+    };
+    Cow::Owned(text.chars().map(escape).collect())
+}
+
+/// The role of a piece of text, which determines its color. The discriminant is the ANSI SGR parameter.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Style {
+    /// A pass.
+    Success = 32,
+    /// A failure.
+    Failure = 31,
+    /// An inconclusive result.
+    Warning = 33,
+    /// Secondary information.
+    Dim = 2,
+    /// Emphasis.
+    Bold = 1,
+    /// A send event.
+    Sent = 34,
+    /// A receive event.
+    Received = 36,
+}
+
+/// Joins `pieces` with spaces and wraps them at `width` characters.
+pub fn wrap_words<'a>(pieces: impl IntoIterator<Item = &'a str>, width: usize) -> String {
+    let (mut lines, mut line) = (Vec::new(), String::new());
+    for piece in pieces {
+        if !line.is_empty() && line.chars().count() + 1 + piece.chars().count() > width {
+            lines.push(std::mem::take(&mut line));
+        }
+        if !line.is_empty() {
+            line.push(' ');
+        }
+        line.push_str(piece);
+    }
+    lines.push(line);
+    lines.join("\n")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn control_characters_and_bidi_overrides_are_escaped() {
+        let text = "\u{1b}[32ma\u{202e}b\u{2066}\n";
+        assert_eq!(
+            escape_control_characters(text.to_owned(), true),
+            "\u{1b}[32ma\\u202eb\\u2066\n"
+        );
+        assert_eq!(
+            escape_control_characters("\u{1b}[32m".to_owned(), false),
+            "\\u001b[32m"
+        );
+        // Clear the screen, conceal text, set the window title, overwrite the line, and an 8-bit CSI.
+        for attack in [
+            "\u{1b}[2J",
+            "\u{1b}[8m",
+            "\u{1b}]0;x\u{7}",
+            "a\rb",
+            "\u{9b}2J",
+        ] {
+            assert!(
+                escape_control_characters(attack.to_owned(), true)
+                    .chars()
+                    .all(is_printable)
+            );
+        }
+        assert_eq!(sanitize("a\u{1b}[2J\n"), "a\\u{1b}[2J\\u{a}");
+        assert_eq!(sanitize("später"), "später");
+    }
+}

@@ -1,0 +1,570 @@
+//! The human-readable report of a run.
+
+use std::fmt::Write;
+use std::path::Path;
+use std::time::Duration;
+
+use engine::sim::StopReason;
+use engine::trace::format_fingerprint;
+use scenarios::format::{Scenario, Sources, format_size_rounded};
+use scenarios::run::{AssertionResult, AssertionStatus, ExplanationStep, Run, Verdict};
+
+use crate::output::console::{Console, Style, sanitize};
+use crate::shell::{program_name, shell_quote};
+
+/// Maximum number of faults that are listed.
+const MAX_FAULTS: usize = 12;
+
+/// A run and the context that its report needs.
+pub struct RunReport<'a> {
+    /// The sources that spans refer to.
+    pub sources: &'a Sources,
+    /// The scenario that was run.
+    pub scenario: &'a Scenario,
+    /// The result.
+    pub run: &'a Run,
+    /// The command that reproduces the run. Empty if there is no scenario file.
+    pub reproduce_command: &'a str,
+    /// Whether a trace was recorded.
+    pub has_trace: bool,
+    /// The run's name in suggested commands.
+    pub run_name: &'a RunName,
+    /// Whether the run was repeated to detect nondeterminism.
+    pub ran_twice: bool,
+    /// Wall-clock time, if it is shown.
+    pub wall_time: Option<Duration>,
+    /// Label of the clock, such as `virtual time`.
+    pub time_label: &'static str,
+}
+
+/// The name of a run in suggested commands.
+#[derive(Default)]
+pub struct RunName {
+    /// `latest`, or the run directory.
+    pub name: String,
+    /// ` --runs-dir DIR`, or empty for the default directory.
+    pub runs_flag: String,
+}
+
+/// Returns ` --runs-dir DIR`, or an empty string for the default directory.
+pub fn runs_flag(root: &Path) -> String {
+    if root == Path::new("runs") {
+        String::new()
+    } else {
+        format!(" --runs-dir {}", shell_quote(&root.to_string_lossy()))
+    }
+}
+
+/// Formats the parameters, such as `n=5 k=2`.
+pub fn format_params(scenario: &Scenario) -> String {
+    scenario
+        .params
+        .iter()
+        .map(|(name, value)| format!("{name}={}", sanitize(value)))
+        .collect::<Vec<_>>()
+        .join(" ")
+}
+
+/// The hint that follows a report of nondeterminism.
+pub const NONDETERMINISM_CAUSES: &str = "likely causes: `rand::rng()` or `thread_rng()` (use `fx.pick`), iterating over a `HashMap` or `HashSet` \
+    (use `BTreeMap`), the system clock (use `fx.now`), static state, or threads; in a hosted library, `ProtocolSpec::INTERPOSER` \
+    makes the first three deterministic (see docs/existing-code.md); an external program may read files, \
+    sockets, thread IDs or CPU time (see docs/external-nodes.md)";
+
+impl RunReport<'_> {
+    /// Renders the report. `name_width` is set if several runs are reported. A passing run is then summarized in one
+    /// line, with its name padded to `name_width`.
+    pub fn render(&self, out: Console, name_width: Option<usize>) -> String {
+        let mut text = String::new();
+        // Writing to a String cannot fail.
+        let _ = match name_width {
+            Some(width) if self.run.verdict == Verdict::Pass => {
+                self.write_one_line(&mut text, out, width)
+            }
+            Some(_) => {
+                let result = self.write_full(&mut text, out);
+                text.push('\n');
+                result
+            }
+            None => self.write_full(&mut text, out),
+        };
+        text
+    }
+
+    fn write_one_line(&self, text: &mut String, out: Console, width: usize) -> std::fmt::Result {
+        let Run {
+            metrics,
+            assertions,
+            fingerprint,
+            ..
+        } = self.run;
+        let name = &self.scenario.name;
+        let pass = out.style(Style::Success, "PASS");
+        let as_expected = assertions
+            .iter()
+            .filter(|assertion| assertion.is_as_expected())
+            .count();
+        writeln!(
+            text,
+            "{pass}   {name:<width$}   {as_expected} of {:<2} {:>9} {:<8}   {}{}",
+            assertions.len(),
+            metrics.counters.messages,
+            if metrics.counters.messages == 1 {
+                "message"
+            } else {
+                "messages"
+            },
+            format_fingerprint(*fingerprint),
+            self.expected_violations("   "),
+        )
+    }
+
+    /// Lists how often each fault fired.
+    fn write_faults(&self, text: &mut String) -> std::fmt::Result {
+        let faults = &self.run.faults;
+        let width = faults
+            .iter()
+            .take(MAX_FAULTS)
+            .map(|fault| fault.id.len())
+            .max();
+        for fault in faults.iter().take(MAX_FAULTS) {
+            let times = match fault.fired {
+                0 => "never".to_owned(),
+                1 => "once".to_owned(),
+                n => format!("{n} times"),
+            };
+            let (width, label_text) = (width.unwrap_or(0), &fault.description);
+            writeln!(
+                text,
+                "  {:<width$}  fired {times:<10}  {label_text}",
+                fault.id
+            )?;
+        }
+        match faults.len().saturating_sub(MAX_FAULTS) {
+            0 => Ok(()),
+            omitted => writeln!(text, "  … and {omitted} more faults (in result.json)"),
+        }
+    }
+
+    /// Describes the number of expected violations.
+    fn expected_violations(&self, prefix: &str) -> String {
+        let is_expected_violation =
+            |assertion: &&AssertionResult| assertion.is_as_expected() && assertion.is_violation();
+        match self
+            .run
+            .assertions
+            .iter()
+            .filter(is_expected_violation)
+            .count()
+        {
+            0 => String::new(),
+            n => format!("{prefix}{n} violated as expected"),
+        }
+    }
+
+    fn write_full(&self, text: &mut String, out: Console) -> std::fmt::Result {
+        self.write_header(text, out)?;
+        if let Some(panicked) = &self.run.panicked {
+            let (at, event) = (panicked.at.at.rounded(), panicked.at.event);
+            let subject = match self.scenario.protocol.hosting.program.as_ref() {
+                Some(_) => "the program failed",
+                None => "the protocol panicked",
+            };
+            writeln!(
+                text,
+                "\n  {} {subject} after event {event}, at {at}: {}",
+                out.style(Style::Failure, "✘"),
+                panicked.message
+            )?;
+            if let Some(location) = &panicked.location {
+                writeln!(text, "    at {location}")?;
+            }
+            for (index, reason) in panicked.explanation.iter().enumerate() {
+                self.write_reason(text, out, reason, index == 0)?;
+            }
+        }
+        let width = self
+            .run
+            .assertions
+            .iter()
+            .map(|assertion| assertion.text.chars().count())
+            .max()
+            .unwrap_or(0);
+        if !self.run.assertions.is_empty() {
+            text.push('\n');
+        }
+        for assertion in &self.run.assertions {
+            self.write_assertion(text, out, assertion, width)?;
+        }
+        for disabled in self
+            .scenario
+            .expect
+            .iter()
+            .filter(|disabled| !disabled.is_enabled())
+        {
+            let condition = disabled
+                .condition
+                .as_ref()
+                .map_or("", |(condition, _)| condition);
+            let line = format!("  – {}   skipped: where {condition}", disabled.text);
+            writeln!(text, "{}", out.style(Style::Dim, line))?;
+        }
+        if let Some(difference) = &self.run.divergence {
+            let [first, second] = difference.fingerprints.map(format_fingerprint);
+            writeln!(
+                text,
+                "\n  {} the two runs differ: {first} and {second}",
+                out.style(Style::Failure, "✘")
+            )?;
+            if difference.lines.iter().any(Option::is_some) {
+                for (run_label, line) in ["first ", "second"].into_iter().zip(&difference.lines) {
+                    let line = line.as_deref().unwrap_or("(nothing recorded here)");
+                    writeln!(text, "    {run_label} {}", line.trim_end())?;
+                }
+            } else {
+                writeln!(
+                    text,
+                    "    `--check-determinism --trace full` shows the first event that differs"
+                )?;
+            }
+            writeln!(text, "    {NONDETERMINISM_CAUSES}")?;
+        }
+        self.write_footer(text, out)
+    }
+
+    fn write_header(&self, text: &mut String, out: Console) -> std::fmt::Result {
+        let RunReport { scenario, run, .. } = self;
+        let params = format_params(scenario);
+        let params = if params.is_empty() {
+            String::new()
+        } else {
+            format!("   {params}")
+        };
+        let name = out.style(Style::Bold, &scenario.name);
+        writeln!(
+            text,
+            "{name}   seed {}{params}   {} over {}",
+            scenario.seed, scenario.protocol_brief, scenario.links
+        )?;
+        let metrics = &run.metrics;
+        let plural = |n: u64, noun: &str| {
+            if n == 1 {
+                format!("{n} {noun}")
+            } else {
+                format!("{n} {noun}s")
+            }
+        };
+        write!(
+            text,
+            "  {} {}   {}   ",
+            self.time_label,
+            kernel::time::SimTime::from_nanos(metrics.virtual_time_ns).rounded(),
+            plural(metrics.events, "event")
+        )?;
+        write!(text, "{}", plural(metrics.counters.messages, "message"))?;
+        let counters = &metrics.counters;
+        let outcomes = [
+            (counters.received, "received"),
+            (counters.to_crashed, "sent to a crashed node"),
+            (counters.from_crashed, "queued at a crashed node"),
+            (counters.lost, "lost"),
+            (counters.partitioned, "partitioned"),
+            (counters.held, "held"),
+            (counters.omitted, "omitted"),
+            (counters.corrupted, "corrupted"),
+            (counters.overflowed, "overflowed"),
+            (counters.forgeries_rejected, "rejected as forged"),
+            (counters.no_channel, "to a non-neighbor"),
+            (counters.duplicated, "duplicated"),
+        ];
+        let outcomes: Vec<String> = outcomes
+            .into_iter()
+            .filter(|(n, _)| *n > 0)
+            .map(|(n, label_text)| format!("{n} {label_text}"))
+            .collect();
+        if outcomes.len() > 1 || counters.received == 0 && !outcomes.is_empty() {
+            write!(text, " ({})", outcomes.join(", "))?;
+        }
+        if let Some(wall_time) = self.wall_time {
+            write!(text, "   wall {} ms", wall_time.as_millis())?;
+        }
+        text.push('\n');
+        self.write_faults(text)?;
+        let limit = match run.stop_reason {
+            // A real run can also be stopped by hand before that time.
+            StopReason::Time
+                if scenario.stop.when == scenarios::format::StopWhen::Quiescent
+                    && run.metrics.virtual_time_ns >= scenario.stop.at.as_nanos() =>
+            {
+                Some(format!(
+                    "the system was still active at {} (stop.at); add `when: Never` to `stop` if that is intended",
+                    scenario.stop.at
+                ))
+            }
+            StopReason::Events => Some(format!(
+                "the limit of {} events was reached (raise it with `--set stop.events=..`)",
+                scenario.stop.events
+            )),
+            StopReason::Memory => {
+                let (state, limit_bytes) = (run.state_bytes, scenario.stop.memory);
+                let label_text = match state > limit_bytes {
+                    true => format!(
+                        "{} nodes and the checkers use about {} of memory",
+                        scenario.nodes,
+                        format_size_rounded(state)
+                    ),
+                    false => format!(
+                        "too much data is in flight, in addition to {} of node state",
+                        format_size_rounded(state)
+                    ),
+                };
+                Some(format!(
+                    "{label_text}; the memory limit is {} (raise it with `--set stop.memory=..`)",
+                    scenarios::format::format_size(limit_bytes)
+                ))
+            }
+            _ => None,
+        };
+        if let Some(limit) = limit {
+            let label = match run.stop_reason {
+                StopReason::Time => "note:",
+                _ => "ended early:",
+            };
+            writeln!(text, "  {} {limit}", out.style(Style::Warning, label))?;
+        }
+        Ok(())
+    }
+
+    fn write_assertion(
+        &self,
+        text: &mut String,
+        out: Console,
+        assertion: &AssertionResult,
+        width: usize,
+    ) -> std::fmt::Result {
+        let (sign, style) = match assertion.status {
+            AssertionStatus::Held => ("✔", Style::Success),
+            AssertionStatus::Violated => ("✘", Style::Failure),
+            AssertionStatus::Pending | AssertionStatus::NotExercised => ("?", Style::Warning),
+        };
+        let style = if assertion.is_as_expected() && assertion.status == AssertionStatus::Violated {
+            Style::Success
+        } else {
+            style
+        };
+        let pad = width - assertion.text.chars().count();
+        write!(
+            text,
+            "  {} {}{:pad$}   {}",
+            out.style(style, sign),
+            assertion.text,
+            "",
+            assertion.detail
+        )?;
+        if assertion.status != AssertionStatus::Held && !assertion.label.is_empty() {
+            write!(text, "      {}", assertion.label)?;
+        }
+        match (assertion.expects_violation, assertion.status) {
+            (true, AssertionStatus::Violated) => write!(text, "   (as expected)")?,
+            (true, AssertionStatus::Held) => write!(
+                text,
+                "   {}",
+                out.style(Style::Failure, "but a violation was expected")
+            )?,
+            (_, AssertionStatus::NotExercised) if assertion.waived => {
+                write!(text, "   (ignored because a violation is expected)")?
+            }
+            _ => (),
+        }
+        text.push('\n');
+        if let Some(violation) = &assertion.violation {
+            writeln!(text, "        {}", violation.message)?;
+        }
+        for (position, reason) in assertion.explanation.iter().enumerate() {
+            self.write_reason(text, out, reason, position == 0)?;
+        }
+        Ok(())
+    }
+
+    fn write_reason(
+        &self,
+        text: &mut String,
+        out: Console,
+        reason: &ExplanationStep,
+        first: bool,
+    ) -> std::fmt::Result {
+        let prefix = if first { "why" } else { "   " };
+        write!(text, "        {prefix}  {}", reason.text)?;
+        let line = reason
+            .span
+            .map(|position| format!("line {}", self.sources.line(position)));
+        let cause: Vec<String> = reason.cause.iter().cloned().chain(line).collect();
+        if !cause.is_empty() {
+            write!(text, "       {}", out.style(Style::Dim, cause.join(", ")))?;
+        }
+        text.push('\n');
+        Ok(())
+    }
+
+    fn write_footer(&self, text: &mut String, out: Console) -> std::fmt::Result {
+        let run = self.run;
+        let count = |status| {
+            run.assertions
+                .iter()
+                .filter(|assertion| assertion.status == status && !assertion.is_as_expected())
+                .count()
+        };
+        let as_expected = run
+            .assertions
+            .iter()
+            .filter(|assertion| assertion.is_as_expected())
+            .count();
+        let total = run.assertions.len();
+        let fingerprint = format_fingerprint(run.fingerprint);
+        let parts = [
+            (count(AssertionStatus::Violated), "violated"),
+            (count(AssertionStatus::Held), "not violated"),
+            (count(AssertionStatus::Pending), "inconclusive"),
+            (count(AssertionStatus::NotExercised), "not exercised"),
+        ];
+        // For example, `2 of 6 inconclusive, 1 not exercised`.
+        let mut phrases: Vec<String> = vec![];
+        for (n, label_text) in parts.into_iter().filter(|(n, _)| *n > 0) {
+            let total_suffix = if phrases.is_empty() {
+                format!(" of {total}")
+            } else {
+                String::new()
+            };
+            phrases.push(format!("{n}{total_suffix} {label_text}"));
+        }
+        let is_reproducible = self.scenario.protocol.hosting.is_reproducible();
+        let ran_twice = if self.ran_twice && is_reproducible {
+            ", identical in both runs"
+        } else {
+            ""
+        };
+        let (verdict_label, style, detail) = match run.verdict {
+            Verdict::Pass if total == 0 => (
+                "DONE",
+                Style::Warning,
+                format!("   no assertions: nothing was checked{ran_twice}"),
+            ),
+            Verdict::Pass => {
+                let violations = self.expected_violations(", ");
+                (
+                    "PASS",
+                    Style::Success,
+                    format!("   {as_expected} of {total}{violations}{ran_twice}"),
+                )
+            }
+            Verdict::Fail => ("FAIL", Style::Failure, format!("   {}", phrases.join(", "))),
+            Verdict::Inconclusive => (
+                "INCONCLUSIVE",
+                Style::Warning,
+                format!("   {}", phrases.join(", ")),
+            ),
+            Verdict::Nondeterministic => ("NONDETERMINISM", Style::Failure, String::new()),
+            Verdict::Panicked => ("PANICKED", Style::Failure, String::new()),
+        };
+        writeln!(
+            text,
+            "\n{}{detail}   fingerprint {fingerprint}",
+            out.style(style, verdict_label)
+        )?;
+        if !is_reproducible {
+            writeln!(
+                text,
+                "not reproducible: the nodes ran in real time, and the saved trace is the only record"
+            )?;
+        }
+        if run.verdict != Verdict::Pass && !out.is_captured() {
+            if is_reproducible && !self.reproduce_command.is_empty() {
+                writeln!(text, "reproduce  {}", self.reproduce_command)?;
+            }
+            let first_violation = run
+                .assertions
+                .iter()
+                .filter(|assertion| !assertion.is_as_expected())
+                .find_map(|assertion| assertion.violation.as_ref());
+            if let (Some(violation), true) = (first_violation, self.has_trace) {
+                writeln!(
+                    text,
+                    "explain    {} explain {}#{}{}",
+                    program_name(),
+                    self.run_name.name,
+                    violation.since.event,
+                    self.run_name.runs_flag
+                )?;
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Number of runs by verdict.
+#[derive(Clone, Debug, Default)]
+pub struct VerdictCounts {
+    verdicts: Vec<Verdict>,
+}
+
+impl VerdictCounts {
+    /// Counts one run.
+    pub fn add(&mut self, verdict: Verdict) {
+        self.verdicts.push(verdict);
+    }
+
+    /// Returns whether the previous report was a single line. Full reports are separated by blank lines.
+    pub fn last_was_one_line(&self) -> bool {
+        self.verdicts.last() == Some(&Verdict::Pass)
+    }
+
+    /// Returns the total number of runs.
+    pub const fn total(&self) -> usize {
+        self.verdicts.len()
+    }
+
+    /// Returns the summary line.
+    pub fn summary_line(&self, out: Console) -> String {
+        let count = |expected| {
+            self.verdicts
+                .iter()
+                .filter(|verdict| **verdict == expected)
+                .count()
+        };
+        let prefix = if self.last_was_one_line() { "\n" } else { "" };
+        let passed = format!("{} of {} runs", count(Verdict::Pass), self.total());
+        // The line starts with the label of the worst verdict.
+        let kinds = [
+            (Verdict::Panicked, "PANICKED", Style::Failure, "panicked"),
+            (
+                Verdict::Nondeterministic,
+                "NONDETERMINISM",
+                Style::Failure,
+                "nondeterministic",
+            ),
+            (Verdict::Fail, "FAIL", Style::Failure, "failed"),
+            (
+                Verdict::Inconclusive,
+                "INCONCLUSIVE",
+                Style::Warning,
+                "inconclusive",
+            ),
+        ];
+        let failures: Vec<_> = kinds
+            .into_iter()
+            .filter(|(verdict, ..)| count(*verdict) > 0)
+            .collect();
+        let Some((_, verdict_label, style, _)) = failures.first() else {
+            return format!("{prefix}{}   {passed}\n", out.style(Style::Success, "PASS"));
+        };
+        let phrases: Vec<String> = failures
+            .iter()
+            .map(|(verdict, _, _, label_text)| format!("{} {label_text}", count(*verdict)))
+            .collect();
+        format!(
+            "{prefix}{}   {passed} passed, {}\n",
+            out.style(*style, verdict_label),
+            phrases.join(", ")
+        )
+    }
+}

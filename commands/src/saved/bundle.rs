@@ -1,0 +1,151 @@
+//! Unpacks bundles, and verifies their results by re-executing them.
+
+use std::fs;
+use std::io;
+use std::path::{Path, PathBuf};
+
+use engine::trace::format_fingerprint;
+use scenarios::format::TraceLevel as Level;
+use scenarios::format::{Overrides, read};
+use scenarios::registry::Registry;
+use scenarios::run::run_into;
+use scenarios::run::{RunOptions, run};
+use scenarios::storage::bundle::{
+    BundleManifest, has_recordings, is_bundle, read_manifest, unpack,
+};
+use scenarios::storage::json;
+use scenarios::storage::run_directory;
+use scenarios::storage::run_directory::{RunFiles, TraceFile};
+use scenarios::storage::trace::TraceHeader;
+use serde_json::Value;
+
+use crate::build_id::build_id;
+use crate::error::Error;
+use crate::files;
+use crate::output::console::Console;
+use crate::output::run_report::{self, RunName, RunReport};
+use crate::saved::directory::load_resolved_scenario;
+use crate::shell::{program_name, shell_quote};
+
+/// Re-executes the run in a bundle before a command presents its results. Does nothing if `run_name` is not a bundle.
+///
+/// The report and trace stored in a bundle are untrusted. If the re-execution has the stored fingerprint, it overwrites
+/// both files. If the fingerprints differ, this function warns that the files are unverified.
+pub fn verify_bundle(out: Console, registry: &Registry, root: &Path, run_name: &str) {
+    let path = Path::new(run_name);
+    // If the bundle cannot be unpacked, the calling command reports the error when it reads the run.
+    let Some(Ok(dir)) = is_bundle(path).then(|| unpack(root, path)) else {
+        return;
+    };
+    if has_recordings(&dir) {
+        return out.eprintln(format_args!(
+            "warning: the stored report and trace are unverified; `{} udp replay {}` checks the recordings",
+            program_name(),
+            shell_quote(run_name)
+        ));
+    }
+    if report_fingerprint_match(out, &dir, rerun_fingerprint(registry, &dir).as_deref())
+        && let Err(error) = regenerate(out, registry, &dir, run_name)
+    {
+        out.eprintln(format_args!(
+            "warning: the stored report and trace are unverified: {error}"
+        ));
+    }
+}
+
+/// Re-executes an unpacked bundle and overwrites its stored results.
+fn regenerate(out: Console, registry: &Registry, dir: &Path, run_name: &str) -> io::Result<()> {
+    let path = dir.join(run_directory::RESOLVED);
+    let mut sources = files::library_sources(registry);
+    let file = sources.add(path.display().to_string(), fs::read_to_string(&path)?);
+    let scenario = read(&sources, file, &Overrides::default(), registry.entries()).scenario;
+    let scenario = scenario.ok_or_else(|| io::Error::other("the scenario cannot be read"))?;
+    let has_trace = !matches!(scenario.trace, Level::Off | Level::Summary);
+    let header = TraceHeader::new(&scenario, run_report::format_params(&scenario));
+    let create = || TraceFile::create(dir, Path::new(""), &header);
+    let mut trace = has_trace.then(create).transpose()?;
+    let run = match &mut trace {
+        Some(trace) => run_into(&scenario, RunOptions::default(), trace.sink()),
+        None => run(&scenario, RunOptions::default()),
+    };
+    let reproduce = format!("{} run {}", program_name(), shell_quote(run_name));
+    let name = RunName {
+        name: shell_quote(run_name),
+        runs_flag: String::new(),
+    };
+    let report = RunReport {
+        sources: &sources,
+        scenario: &scenario,
+        run: &run,
+        has_trace,
+        reproduce_command: &reproduce,
+        run_name: &name,
+        ran_twice: false,
+        wall_time: None,
+        time_label: "virtual time",
+    };
+    let files = RunFiles {
+        scenario: &scenario,
+        id: PathBuf::new(),
+        result: &json::run_to_json(&sources, &scenario, &run, &reproduce),
+        report: &report.render(out.without_color(), None),
+        fingerprint: run.fingerprint,
+        metrics: &run.metrics.columns(),
+        wall_ms: 0,
+        build: build_id(out),
+    };
+    run_directory::write_results(dir, &files, Ok(trace))?
+        .trace_error
+        .map_or(Ok(()), Err)
+}
+
+/// Compares the re-execution's fingerprint, `actual`, with the stored one and prints the result. Returns true if they
+/// match. Returns false for a UDP run, which only `udp replay` can verify.
+pub fn report_fingerprint_match(out: Console, dir: &Path, actual: Option<&str>) -> bool {
+    if has_recordings(dir) {
+        return false;
+    }
+    let result = fs::read_to_string(dir.join(run_directory::RESULT)).unwrap_or_default();
+    let result: Value = serde_json::from_str(&result).unwrap_or_default();
+    let stored_fingerprint = result["fingerprint"].as_str().unwrap_or_default();
+    let origin = match read_manifest(dir) {
+        Some(BundleManifest { program, model }) => {
+            format!(" (it was made by version {program}, model version {model})")
+        }
+        None => String::new(),
+    };
+    match actual {
+        Some(actual) if actual == stored_fingerprint => out.note(format_args!(
+            "note: this build reproduces the bundled run (fingerprint {actual})"
+        )),
+        Some(actual) => out.eprintln(format_args!(
+            "warning: re-execution has the fingerprint {actual} instead of {stored_fingerprint}{origin}; the stored report and trace are unverified"
+        )),
+        None => out.eprintln(format_args!(
+            "warning: this program cannot re-execute the run{origin}; the stored report and trace are unverified"
+        )),
+    }
+    actual == Some(stored_fingerprint)
+}
+
+/// Re-executes the run in a directory and returns its fingerprint.
+pub fn rerun_fingerprint(registry: &Registry, dir: &Path) -> Option<String> {
+    let mut scenario = load_resolved_scenario(registry, &dir.join(run_directory::RESOLVED))?;
+    scenario.trace = Level::Off;
+    let options = RunOptions {
+        skip_explanations: true,
+        ..RunOptions::default()
+    };
+    Some(format_fingerprint(run(&scenario, options).fingerprint))
+}
+
+/// Unpacks each bundle in `files` below `root`. Returns `files` with each bundle replaced by its scenario file.
+pub fn unpack_scenarios(root: &Path, files: &[PathBuf]) -> Result<Vec<PathBuf>, Error> {
+    let scenario = |file: &PathBuf| match is_bundle(file) {
+        true => Ok(unpack(root, file)
+            .map_err(Error::read)?
+            .join(run_directory::RESOLVED)),
+        false => Ok(file.clone()),
+    };
+    files.iter().map(scenario).collect()
+}

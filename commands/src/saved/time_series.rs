@@ -1,0 +1,124 @@
+//! Samples the metrics of a re-executed run over virtual time.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+
+use engine::trace::format_fingerprint;
+use kernel::property::Windowing;
+use kernel::time::{SimDuration, SimTime};
+use scenarios::format::{
+    AssertionKind, MetricExpr, MetricInfo, MetricKind, MetricUnit, Scenario, TimeWindow,
+    TraceLevel as Level,
+};
+use scenarios::metrics::MetricValue;
+use scenarios::run::{self, Run, RunOptions};
+use scenarios::storage::run_directory;
+use viz::view;
+use viz::{Point, Unit};
+
+use crate::error::Error;
+
+/// Number of points per series.
+const POINTS: u64 = 120;
+
+/// Parses metric names.
+pub fn parse_metrics(
+    scenario: &Scenario,
+    requested: &[String],
+) -> Result<Vec<(MetricExpr, MetricInfo)>, Error> {
+    let expression = |text: &String| scenario.parse_metric(text).map_err(Error::usage);
+    requested.iter().map(expression).collect()
+}
+
+/// Checks that re-executing the saved run `name` has reproduced it.
+pub fn check_reproduced(root: &Path, name: &str, run: &Run) -> Result<(), Error> {
+    let (text, _) = run_directory::read(root, name, run_directory::RESULT).map_err(Error::read)?;
+    match text.contains(&format_fingerprint(run.fingerprint)) {
+        true => Ok(()),
+        false => Err(Error::usage(format!(
+            "this plot repeats the run in the simulator, which does not reproduce `{name}`; it ran over UDP or with another build"
+        ))),
+    }
+}
+
+/// Returns time series for the trace viewer: the requested metrics, plus every metric that an assertion checks over
+/// time. Disables tracing in `scenario`.
+pub fn time_series(
+    scenario: &mut Scenario,
+    requested: &[String],
+) -> Result<Vec<view::MetricSeries>, Error> {
+    let enabled = scenario.expect.iter().filter(|one| one.is_enabled());
+    let mut names = requested.to_vec();
+    names.extend(enabled.filter_map(|assertion| match &assertion.kind {
+        AssertionKind::Metric {
+            expr: expression,
+            window,
+            ..
+        } if *window != TimeWindow::WholeRun || expression.statistic.is_some() => {
+            Some(expression.to_string())
+        }
+        AssertionKind::Recovery {
+            expr: expression, ..
+        } => Some(expression.to_string()),
+        _ => None,
+    }));
+    let mut seen = BTreeSet::new();
+    names.retain(|name| seen.insert(name.clone()));
+    if names.is_empty() {
+        return Ok(Vec::new());
+    }
+    let expressions = parse_metrics(scenario, &names)?;
+    scenario.trace = Level::Off;
+    let metric_names = expressions
+        .iter()
+        .map(|(expression, _)| expression.metric.clone());
+    scenario.measure.extend(metric_names);
+    let options = RunOptions {
+        time_series: true,
+        skip_explanations: true,
+        ..RunOptions::default()
+    };
+    let run = run::run(scenario, options);
+    let series = |(name, (expression, info)): (String, (MetricExpr, MetricInfo))| {
+        let (points, unit) = sample_points(&run, &expression, &info);
+        view::MetricSeries {
+            name,
+            unit,
+            points: points.into_iter().map(|point| (point.x, point.y)).collect(),
+        }
+    };
+    Ok(names.into_iter().zip(expressions).map(series).collect())
+}
+
+/// Returns one point per time interval, placed at the middle of the interval, and the unit of the values. Counts become
+/// rates. The last interval is omitted if it is shorter than the others, because it would distort rates.
+pub fn sample_points(run: &Run, expression: &MetricExpr, info: &MetricInfo) -> (Vec<Point>, Unit) {
+    let length = SimDuration::from_nanos(run.metrics.virtual_time_ns / POINTS);
+    let is_cumulative = info.kind == MetricKind::Scalar && info.windowing == Windowing::Delta;
+    let mut unit = Unit::from(info.unit);
+    let mut start = SimTime::ZERO;
+    let mut points = Vec::new();
+    for (end, metrics) in run.time_series.windows(SimTime::ZERO, length) {
+        let (x, duration) = (midpoint(start, end), end.since(start));
+        start = end;
+        if duration < length {
+            continue;
+        }
+        let y = match metrics.evaluate(expression) {
+            Some(count @ MetricValue::Integer(_)) if is_cumulative => {
+                unit = match info.unit {
+                    MetricUnit::Size => Unit::Named("B/s".to_owned()),
+                    _ => MetricUnit::PerSecond.into(),
+                };
+                count.to_f64() * 1e9 / MetricValue::Integer(duration.as_nanos().max(1)).to_f64()
+            }
+            value => value.map_or(f64::NAN, MetricValue::to_f64),
+        };
+        points.push(Point::exact(x, y));
+    }
+    (points, unit)
+}
+
+fn midpoint(start: SimTime, end: SimTime) -> f64 {
+    MetricValue::Integer(start.as_nanos().midpoint(end.as_nanos())).to_f64()
+}

@@ -1,0 +1,192 @@
+//! Loads and re-executes a run for the trace viewer.
+
+use std::path::{Path, PathBuf};
+
+use engine::trace::format_fingerprint;
+use scenarios::format::{Overrides, Scenario, TraceLevel as Level, read};
+use scenarios::registry::Registry;
+use scenarios::run::{
+    self, Playback, RunOptions, StateChange, StatusChange, partition_layouts, playback,
+};
+use scenarios::storage::json;
+use scenarios::storage::run_directory;
+use serde_json::Value;
+use viz::view::{
+    AssertionStatusChange, MetricSeries, StateSnapshot, ViewerPartition, ViewerRun, render_html,
+};
+
+use crate::error::Error;
+use crate::files;
+use crate::output::console::Console;
+use crate::saved::directory::{containing_run_dir, load_resolved_scenario, roles};
+use crate::saved::time_series::time_series;
+use crate::saved::trace::load_trace;
+use crate::shell::{program_name, shell_quote};
+
+/// A run is re-executed only if it has at most this many events. Longer runs are shown as recorded.
+const MAX_REEXECUTED_EVENTS: u64 = 1_000_000;
+
+/// In the viewers for a sweep report, runs with more events than this have no node states or assertion statuses.
+const MAX_DETAILED_EVENTS: u64 = 1_000;
+
+/// A run that has been loaded for the viewer.
+pub struct LoadedRun {
+    /// The content of `result.json`.
+    pub result: Value,
+    /// The events, with states if the run was re-executed.
+    pub playback: Playback,
+    /// Whether re-execution reproduced the run.
+    pub is_reproduced: bool,
+    /// The scenario, if this program can read it.
+    scenario: Option<Scenario>,
+}
+
+impl LoadedRun {
+    /// Returns the time series of the metrics in `requested` and in the assertions. If re-execution did not reproduce
+    /// the run, there are no series, and requesting one is an error.
+    pub fn time_series(&mut self, requested: &[String]) -> Result<Vec<MetricSeries>, Error> {
+        match &mut self.scenario {
+            Some(scenario) if self.is_reproduced => time_series(scenario, requested),
+            _ if requested.is_empty() => Ok(Vec::new()),
+            _ => {
+                let message = "cannot plot metrics: the run is too long, or this program does not reproduce it";
+                Err(Error::usage(message))
+            }
+        }
+    }
+
+    /// Returns the input of the viewer, with these time series.
+    pub fn viewer_data(&self, series: &[MetricSeries]) -> ViewerRun<'_> {
+        let Playback {
+            trace,
+            statuses,
+            states,
+            ..
+        } = &self.playback;
+        let status_change = |status_change: &'_ StatusChange| AssertionStatusChange {
+            event: status_change.event,
+            assertion: status_change.assertion.clone(),
+            status: status_change.status.as_str(),
+        };
+        let state = |change: &'_ StateChange| StateSnapshot {
+            event: change.event,
+            node: change.node,
+            text: change.text.clone(),
+        };
+        let layouts = self
+            .scenario
+            .as_ref()
+            .map(partition_layouts)
+            .unwrap_or_default();
+        let partition = |partition: &'_ run::PartitionLayout| ViewerPartition {
+            fault: partition.fault,
+            groups: partition.groups.clone(),
+            one_way: partition.one_way,
+        };
+        ViewerRun {
+            result: &self.result,
+            trace,
+            status_changes: statuses.iter().map(status_change).collect(),
+            states: states.iter().map(state).collect(),
+            partitions: layouts.iter().map(partition).collect(),
+            metrics: series.to_vec(),
+            diverges_at: None,
+        }
+    }
+}
+
+/// Loads a run and re-executes it to add timers, states and assertion statuses. Also returns the run's directory.
+pub fn load_run(
+    out: Console,
+    registry: &Registry,
+    root: &Path,
+    run: &str,
+) -> Result<(LoadedRun, PathBuf), Error> {
+    let (text, path) =
+        run_directory::read(root, run, run_directory::RESULT).map_err(Error::read)?;
+    let result: Value = serde_json::from_str(&text).map_err(|error| Error::file(&path, error))?;
+    let dir = containing_run_dir(root, &path);
+    let scenario = load_resolved_scenario(registry, &dir.join(run_directory::RESOLVED));
+    let reexecution = scenario
+        .as_ref()
+        .and_then(|scenario| reexecute(scenario, &result));
+    let is_reproduced = reexecution.is_some();
+    if result["verdict"] == "nondeterministic" {
+        out.eprintln(format_args!(
+            "warning: this run is nondeterministic, and is shown as recorded\n{}",
+            crate::output::run_report::NONDETERMINISM_CAUSES
+        ));
+    }
+    let mut playback = match reexecution {
+        Some(playback) => playback,
+        None => Playback {
+            trace: load_trace(out, root, run)?.1,
+            fingerprint: 0,
+            statuses: Vec::new(),
+            states: Vec::new(),
+        },
+    };
+    playback.trace.roles = roles(scenario.as_ref());
+    let loaded = LoadedRun {
+        result,
+        playback,
+        is_reproduced,
+        scenario,
+    };
+    Ok((loaded, dir))
+}
+
+/// Returns the viewer for a saved run.
+pub fn render_saved_run(
+    out: Console,
+    registry: &Registry,
+    root: &Path,
+    run: &str,
+) -> Result<String, Error> {
+    let (mut loaded, _) = load_run(out, registry, root, run)?;
+    let series = loaded.time_series(&[])?;
+    Ok(render_html(&[loaded.viewer_data(&series)]))
+}
+
+/// Runs a scenario file and returns its viewer, or `None` if the file is invalid.
+pub fn render_scenario(registry: &Registry, path: &Path) -> Option<String> {
+    let text = files::read_scenario(registry, path).ok()?;
+    let mut sources = files::library_sources(registry);
+    let file = sources.add(path.display().to_string(), text);
+    let mut scenario = read(&sources, file, &Overrides::default(), registry.entries()).scenario?;
+    scenario.trace = Level::Full;
+    let mut run = run::run(&scenario, RunOptions::default());
+    let mut playback = if run.metrics.events <= MAX_DETAILED_EVENTS {
+        playback(&scenario).filter(|playback| playback.fingerprint == run.fingerprint)?
+    } else {
+        Playback {
+            trace: run.trace.take()?,
+            fingerprint: run.fingerprint,
+            statuses: Vec::new(),
+            states: Vec::new(),
+        }
+    };
+    playback.trace.roles = scenario.roles();
+    let reproduce_command = format!(
+        "{} run {}",
+        program_name(),
+        shell_quote(&path.to_string_lossy())
+    );
+    let mut loaded = LoadedRun {
+        result: json::run_to_json(&sources, &scenario, &run, &reproduce_command),
+        playback,
+        is_reproduced: true,
+        scenario: Some(scenario),
+    };
+    let series = loaded.time_series(&[]).ok()?;
+    Some(render_html(&[loaded.viewer_data(&series)]))
+}
+
+/// Re-executes a run. Returns `None` if the run is too long or its fingerprint differs.
+fn reexecute(scenario: &Scenario, result: &Value) -> Option<Playback> {
+    if result["metrics"]["events"].as_u64()? > MAX_REEXECUTED_EVENTS {
+        return None;
+    }
+    let playback = playback(scenario)?;
+    (result["fingerprint"] == format_fingerprint(playback.fingerprint)).then_some(playback)
+}

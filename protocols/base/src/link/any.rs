@@ -1,0 +1,351 @@
+//! A link that is selected at run time. All links share one type, so the protocol above is compiled only once.
+//!
+//! There are two modes. In the first, messages go directly to the network, which is assumed to provide the required
+//! guarantee, as in textbooks. In the second, a stack of link layers implements the guarantee. Those layers carry
+//! type-erased messages, so they are also compiled only once. This module converts between typed and type-erased
+//! messages.
+//!
+//! The selected layers determine the cost and the limitations. The guarantee is not checked: the caller must select
+//! layers that provide it.
+
+use alloc::boxed::Box;
+use core::marker::PhantomData;
+
+use derive_more::Display;
+use kernel::canonical::serialize_framed;
+use kernel::disk::DiskPair;
+use kernel::prelude::*;
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+
+use super::any_message::AnyMessage;
+use super::arq::{Retransmit, UNEXPECTED_FRAME};
+use super::authenticated::Keyring;
+use super::configured::{AnyFrame, ConfiguredLink, LinkConfig};
+use super::flooding::Ttl;
+use super::routing::{Hop, RoutingLayer};
+use super::storage::{LinkStorage, LinkWrite};
+
+/// One endpoint of a link that is selected at run time and is declared to provide the guarantee `Q`.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct AnyLink<M, Q> {
+    /// The link layers, or `None` if messages go directly to the network.
+    layers: Option<Box<Layers>>,
+    marker: PhantomData<fn() -> (M, Q)>,
+}
+
+/// A link layer on top of a routing layer, which either reaches only neighbors or floods messages to all nodes.
+type Layers = Stack<ConfiguredLink, RoutingLayer>;
+
+impl<M, Q> AnyLink<M, Q> {
+    /// Creates the link endpoint for the owner of `keys`. Only authenticated links use the keys.
+    #[must_use]
+    pub fn new(config: LinkConfig, keys: Keyring) -> Self {
+        match config {
+            LinkConfig::PassThrough => AnyLink::with_layers(None),
+            _ => AnyLink::with_layers(Some(
+                ConfiguredLink::new(config, keys).over(RoutingLayer::direct()),
+            )),
+        }
+    }
+
+    /// Creates a link endpoint that floods messages through the overlay, with the hop limit `ttl`.
+    #[must_use]
+    pub fn flooding(config: LinkConfig, keys: Keyring, ttl: Ttl) -> Self {
+        AnyLink::with_layers(Some(
+            ConfiguredLink::new(config, keys).over(RoutingLayer::flooding(ttl)),
+        ))
+    }
+
+    fn with_layers(layers: Option<Layers>) -> Self {
+        AnyLink {
+            layers: layers.map(Box::new),
+            marker: PhantomData,
+        }
+    }
+}
+
+impl<M: Payload, Q: Guarantee> Protocol for AnyLink<M, Q> {
+    type Offers = Link<M, Q>;
+    type Needs = Net<WireMessage<M>>;
+    type Timer = Retransmit;
+    type Disk = LinkStorage<M>;
+
+    #[inline]
+    fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
+        let Some(layers) = &mut self.layers else {
+            return match event {
+                Event::Boot(_) => (),
+                Event::Request(sent) => fx.request(sent.map(WireMessage::Bare)),
+                Event::Indication(Arrival { from, msg }) => match msg {
+                    WireMessage::Bare(msg) => fx.indicate(Arrival { from, msg }),
+                    WireMessage::Framed(_) => fx.mark(UNEXPECTED_FRAME),
+                },
+                Event::Timer(Retransmit) => fx.mark(UNEXPECTED_FRAME),
+            };
+        };
+        let event = match event {
+            Event::Boot(Boot { disk, incarnation }) => {
+                fx.env().link_sends.get_or_insert(0);
+                let disk = DiskPair {
+                    upper: disk.into_log(),
+                    lower: (),
+                };
+                Event::Boot(Boot { disk, incarnation })
+            }
+            Event::Request(sent) => {
+                let env = fx.env();
+                let remote_receivers = sent.to.receivers(env.me, &env.overlay).remote_count();
+                *env.link_sends.get_or_insert(0) += remote_receivers;
+                Event::Request(sent.map(AnyMessage::new))
+            }
+            Event::Indication(Arrival { from, msg }) => match msg {
+                WireMessage::Framed(frame) => Event::Indication(Arrival { from, msg: *frame }),
+                WireMessage::Bare(_) => return fx.mark(UNEXPECTED_FRAME),
+            },
+            Event::Timer(tag) => Event::Timer(Either::Left(tag)),
+        };
+        dispatch(layers, event, &mut fx.map_effects(to_typed_effect));
+    }
+
+    fn leave(&mut self, fx: &mut impl Effects<Self>) {
+        if let Some(layers) = &mut self.layers {
+            dispatch_leave(layers, &mut fx.map_effects(to_typed_effect));
+        }
+    }
+}
+
+/// Passes an event to the layers. This function is not generic, so it is compiled only once.
+fn dispatch(layers: &mut Layers, event: Event<Layers>, mut fx: &mut dyn Emit<Layers>) {
+    layers.on(event, &mut fx);
+}
+
+/// Passes a graceful departure to the layers. Like [`dispatch`], it is compiled only once.
+fn dispatch_leave(layers: &mut Layers, mut fx: &mut dyn Emit<Layers>) {
+    layers.leave(&mut fx);
+}
+
+/// Converts an effect of the type-erased layers to an effect with message type `M`.
+fn to_typed_effect<M: Payload, Q: Guarantee>(effect: Effect<Layers>) -> Effect<AnyLink<M, Q>> {
+    let downcast = |body: AnyMessage| -> M {
+        let msg: &M = body
+            .downcast_ref()
+            .expect("a link should carry only one message type");
+        msg.clone()
+    };
+    effect.map(
+        |sent| sent.map(|frame| WireMessage::Framed(Box::new(frame))),
+        |arrival| arrival.map(downcast),
+        |tag| match tag {
+            Either::Left(tag) => tag,
+            Either::Right(never) => match never {},
+        },
+        |write| match write {
+            Either::Left(receipt) => LinkWrite::new(receipt),
+            Either::Right(never) => match never {},
+        },
+    )
+}
+
+/// A message of type `M` on the network, with or without link-layer framing.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Display)]
+pub enum WireMessage<M> {
+    /// A message without framing.
+    Bare(M),
+    /// A link-layer frame, which may contain a message.
+    Framed(Box<Hop<AnyFrame<AnyMessage>>>),
+}
+
+/// Serializes a bare message inside pass-through framing, so that the receiver can distinguish it from a frame. The
+/// framing does not count toward the message's digest or size.
+impl<M: Serialize> Serialize for WireMessage<M> {
+    #[inline]
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        match self {
+            WireMessage::Bare(msg) => serialize_framed(serializer, msg, &Direct(Passing(msg))),
+            WireMessage::Framed(frame) => frame.serialize(serializer),
+        }
+    }
+}
+
+/// Serializes like [`Hop::Direct`]. Using `Hop` itself would compile the serialization code of all its variants once
+/// per message type.
+struct Direct<M>(M);
+
+impl<M: Serialize> Serialize for Direct<M> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.serialize_newtype_variant("Either", 0, "Direct", &self.0)
+    }
+}
+
+/// Serializes like [`AnyFrame::Passing`].
+struct Passing<M>(M);
+
+impl<M: Serialize> Serialize for Passing<M> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.serialize_newtype_variant("Either", 0, "Passing", &self.0)
+    }
+}
+
+impl<'de, M: Payload> Deserialize<'de> for WireMessage<M> {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        Ok(match Hop::deserialize(deserializer)? {
+            Hop::Direct(AnyFrame::Passing(msg)) => WireMessage::Bare(msg),
+            hop => WireMessage::Framed(Box::new(hop.map(|frame| frame.map(AnyMessage::new::<M>)))),
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::arq::{CongestionControl, RetransmissionConfig, Rto};
+    use super::super::stubborn::{RetransmitUntil, StubbornConfig};
+    use super::*;
+    use alloc::format;
+    use alloc::string::String;
+    use alloc::vec::Vec;
+    use kernel::canonical::digest;
+    use kernel::test_harness::TestHarness;
+    use kernel::wire;
+
+    const RETRANSMISSION: RetransmissionConfig = RetransmissionConfig {
+        rto: Rto::Fixed(SimDuration::from_millis(1)),
+        max_attempts: None,
+        max_backlog: 3,
+        congestion_control: CongestionControl::Disabled,
+    };
+
+    const STUBBORN: StubbornConfig = StubbornConfig {
+        interval: SimDuration::from_millis(1),
+        until: RetransmitUntil::Acked,
+        max_messages: 3,
+    };
+
+    const CONFIGS: [LinkConfig; 6] = [
+        LinkConfig::PassThrough,
+        LinkConfig::Stubborn(STUBBORN),
+        LinkConfig::Reliable(RETRANSMISSION),
+        LinkConfig::Logged(RETRANSMISSION),
+        LinkConfig::Fifo(RETRANSMISSION),
+        LinkConfig::Authenticated(RETRANSMISSION),
+    ];
+
+    type TestLink = AnyLink<u8, Reliable>;
+
+    fn new_harness(config: LinkConfig, me: u32) -> TestHarness<TestLink> {
+        let me = NodeId(me);
+        let mut harness = TestHarness::new(AnyLink::new(config, Keyring::from_seed(42, me)));
+        harness.as_node(me, 3).boot();
+        harness
+    }
+
+    /// Formats effects as short trace-like strings.
+    fn format_effects(effects: &[Effect<TestLink>]) -> Vec<String> {
+        let format_effect = |effect: &Effect<TestLink>| match effect {
+            Effect::Request(Transmit { to, msg }) => format!("{to:?} {msg}"),
+            Effect::Indicate(arrival) => format!("deliver {arrival}"),
+            Effect::Arm(tag, _) => format!("arm {tag}"),
+            Effect::Disarm(tag) => format!("disarm {tag}"),
+            Effect::Persist(write) => format!("write {write}"),
+            Effect::Mark(name) => format!("mark {name}"),
+            Effect::Gauge(name, value) => format!("{name} {value}"),
+        };
+        effects.iter().map(format_effect).collect()
+    }
+
+    /// Sends a message and its ack through each kind of link, and checks the frames, timers and disk writes.
+    #[test]
+    fn behaves_like_the_configured_link() {
+        let expected: [(&[&str], &[&str], &[&str]); 6] = [
+            (&["One(NodeId(1)) 7"], &["deliver 7 from n0"], &[]),
+            (
+                &["One(NodeId(1)) Msg{#0 7}", "arm retransmit"],
+                &["deliver 7 from n0", "One(NodeId(0)) Ack{#0}"],
+                &["disarm retransmit"],
+            ),
+            (
+                &["One(NodeId(1)) Msg{#0 7}", "arm retransmit"],
+                &["deliver 7 from n0", "One(NodeId(0)) Ack{#0}"],
+                &["disarm retransmit"],
+            ),
+            (
+                &["One(NodeId(1)) Msg{#0 7}", "arm retransmit"],
+                &[
+                    "write #0 7 from n0",
+                    "deliver 7 from n0",
+                    "One(NodeId(0)) Ack{#0}",
+                ],
+                &["disarm retransmit"],
+            ),
+            // In a stack of layers, indications are emitted after requests.
+            (
+                &["One(NodeId(1)) Msg{#0 Seq{0 7}}", "arm retransmit"],
+                &["One(NodeId(0)) Ack{#0}", "deliver 7 from n0"],
+                &["disarm retransmit"],
+            ),
+            (
+                &["One(NodeId(1)) Sealed{Msg{#0 7}}", "arm retransmit"],
+                &["deliver 7 from n0", "One(NodeId(0)) Sealed{Ack{#0}}"],
+                &["disarm retransmit"],
+            ),
+        ];
+        for (config, (sent, on_message, on_ack)) in CONFIGS.into_iter().zip(expected) {
+            let (mut zero, mut one) = (new_harness(config, 0), new_harness(config, 1));
+            let to = Group::One(NodeId(1));
+            let first = zero.request(Transmit { to, msg: 7 }).effects();
+            assert_eq!(format_effects(&first), sent, "{config:?}");
+            let first_arrival = |from, effects: &[Effect<TestLink>]| {
+                let sent = effects.iter().find_map(|effect| match effect {
+                    Effect::Request(Transmit { msg, .. }) => Some(msg.clone()),
+                    _ => None,
+                });
+                sent.map(|msg| Arrival { from, msg })
+            };
+            let msg = first_arrival(NodeId(0), &first).unwrap();
+            let second = one.indication(msg).effects();
+            assert_eq!(format_effects(&second), on_message, "{config:?}");
+            if on_ack.is_empty() {
+                continue;
+            }
+            let retransmitted = zero
+                .advance(SimDuration::from_millis(1))
+                .timer(Retransmit)
+                .effects();
+            assert!(
+                format_effects(&retransmitted)[0].contains(" x2 "),
+                "{config:?}"
+            );
+            let ack = first_arrival(NodeId(1), &second).unwrap();
+            assert_eq!(
+                format_effects(&zero.indication(ack).effects()),
+                on_ack,
+                "{config:?}"
+            );
+        }
+    }
+
+    #[test]
+    fn drops_frames_of_other_link_types() {
+        let from = NodeId(1);
+        for config in &CONFIGS[1..] {
+            let mut harness = new_harness(*config, 0);
+            let msg = WireMessage::Bare(7);
+            harness.indication(Arrival { from, msg });
+            assert_eq!(
+                (harness.effects(), harness.marks()),
+                (Vec::new(), Vec::from(["link_wrong_frame_type"]))
+            );
+        }
+        let mut harness = new_harness(LinkConfig::PassThrough, 0);
+        harness.timer(Retransmit);
+        assert_eq!(harness.marks(), ["link_wrong_frame_type"]);
+    }
+
+    #[test]
+    fn bare_message_round_trips_and_keeps_its_digest() {
+        let bare = WireMessage::Bare(7_u8);
+        let bytes = wire::encode(&bare);
+        assert_eq!(bytes, wire::encode(&Hop::Direct(AnyFrame::Passing(7_u8))));
+        assert_eq!(wire::decode(&bytes), Some(bare.clone()));
+        assert_eq!(digest(&bare), digest(&7_u8));
+    }
+}

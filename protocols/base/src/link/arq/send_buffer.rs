@@ -1,0 +1,239 @@
+//! The send window and the backlog for one receiver.
+
+use alloc::collections::VecDeque;
+
+use kernel::time::{LocalTime, SimDuration};
+
+use super::congestion::{CongestionControl, CongestionState};
+use super::frame::TransmissionId;
+use super::receive_window::WINDOW_SIZE;
+use super::rtt::RttEstimator;
+
+/// The sender's state for one receiver.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(super) struct SendBuffer<M> {
+    /// The lowest unacknowledged sequence number, which belongs to the first slot of `window`.
+    base: u64,
+    /// The send window, indexed by sequence number minus `base`. A slot is `None` if its message was acknowledged or
+    /// abandoned. The first slot is never `None`.
+    window: VecDeque<Option<UnackedMessage<M>>>,
+    /// Messages that are waiting for space in the window.
+    backlog: VecDeque<M>,
+    pub(super) rtt: RttEstimator,
+    /// The time of the last ack that was not a duplicate.
+    pub(super) last_ack_at: Option<LocalTime>,
+    /// A lower bound on the retransmission deadlines in the window.
+    pub(super) next_deadline: LocalTime,
+    /// The congestion control state, or `None` if congestion control is disabled.
+    congestion: Option<CongestionState>,
+}
+
+/// A message that has been sent but not yet acknowledged.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(super) struct UnackedMessage<M> {
+    pub(super) msg: M,
+    /// The attempt number of the latest transmission, starting at 0.
+    pub(super) attempt: u32,
+    /// The number of times that the timeout has doubled.
+    pub(super) backoffs: u32,
+    /// The time of the first transmission.
+    pub(super) first_sent_at: LocalTime,
+    /// The time of the latest transmission.
+    pub(super) last_sent_at: LocalTime,
+    /// The retransmission timeout of the latest transmission.
+    pub(super) timeout: SimDuration,
+    /// The retransmission deadline. With congestion control, acks for other messages can extend it.
+    pub(super) deadline: LocalTime,
+    /// Whether the latest transmission counts as lost, so that the message is waiting to be retransmitted. Used only
+    /// with congestion control.
+    pub(super) lost: bool,
+}
+
+/// The error returned when the backlog is full.
+pub(super) struct BacklogFull;
+
+impl<M> SendBuffer<M> {
+    pub(super) fn new(congestion_control: CongestionControl) -> Self {
+        SendBuffer {
+            congestion: (congestion_control == CongestionControl::Aimd).then(CongestionState::new),
+            base: 0,
+            window: VecDeque::new(),
+            backlog: VecDeque::new(),
+            rtt: RttEstimator(None),
+            last_ack_at: None,
+            next_deadline: LocalTime::from_nanos(i64::MAX),
+        }
+    }
+
+    /// Appends a message to the backlog, or fails if the backlog is full.
+    pub(super) fn enqueue(&mut self, msg: M, max_backlog: u32) -> Result<(), BacklogFull> {
+        // A message that can enter the window immediately does not count against the backlog limit.
+        if self.has_space() && self.backlog.is_empty() || self.backlog.len() < max_backlog as usize
+        {
+            self.backlog.push_back(msg);
+            Ok(())
+        } else {
+            Err(BacklogFull)
+        }
+    }
+
+    /// Removes and returns the oldest message in the backlog, if the window has space for it.
+    pub(super) fn dequeue(&mut self) -> Option<M> {
+        if self.has_space() {
+            self.backlog.pop_front()
+        } else {
+            None
+        }
+    }
+
+    /// Returns whether a new message can be sent. A message that was acknowledged out of order still occupies its slot,
+    /// because the receive window cannot advance past an earlier missing message.
+    fn has_space(&self) -> bool {
+        (self.window.len() as u64) < WINDOW_SIZE && self.available_cwnd() > 0
+    }
+
+    /// Returns the number of additional messages that the congestion window allows.
+    fn available_cwnd(&self) -> usize {
+        match &self.congestion {
+            Some(congestion) => {
+                let in_flight = self.window.iter().flatten().filter(|message| !message.lost);
+                congestion.available_window(in_flight.count())
+            }
+            None => usize::MAX,
+        }
+    }
+
+    /// Adds a message to the send window and returns its sequence number.
+    pub(super) fn push(&mut self, pending: UnackedMessage<M>) -> u64 {
+        self.next_deadline = self.next_deadline.min(pending.deadline);
+        self.window.push_back(Some(pending));
+        self.base + self.window.len() as u64 - 1
+    }
+
+    pub(super) const fn base(&self) -> u64 {
+        self.base
+    }
+
+    /// Handles an ack that arrived at `now`. Returns whether it is the first ack for its message.
+    pub(super) fn on_ack(&mut self, id: TransmissionId, now: LocalTime) -> bool {
+        let was_full = self.available_cwnd() == 0;
+        let Some(pending) = self.slot(id.seq).and_then(Option::take) else {
+            return false;
+        };
+        // Only the times of the first and the latest transmission are stored, so an ack for any other transmission
+        // yields no RTT sample (compare Karn 1987).
+        if id.attempt == 0 {
+            self.rtt.add_sample(now.since(pending.first_sent_at));
+        } else if id.attempt == pending.attempt {
+            self.rtt.add_sample(now.since(pending.last_sent_at));
+        }
+        self.last_ack_at = Some(now);
+        self.advance_base();
+        if let Some(congestion) = &mut self.congestion {
+            let sent_at = match id.attempt == pending.attempt {
+                true => pending.last_sent_at,
+                false => pending.first_sent_at,
+            };
+            congestion.on_ack(sent_at, was_full);
+            let reorder_window = self.rtt.reorder_window();
+            for other in self.window.iter_mut().flatten() {
+                if !other.lost && congestion.is_lost(other.last_sent_at, reorder_window) {
+                    other.lost = true;
+                    congestion.on_loss(other.last_sent_at, now);
+                }
+            }
+        }
+        true
+    }
+
+    /// Handles the retransmission timer if congestion control is enabled.
+    ///
+    /// If a message is overdue but an ack for another message arrived recently, the deadline is extended to one timeout
+    /// after that ack. If no ack arrived within the last timeout period, a retransmission timeout occurs and all
+    /// messages in flight are marked as lost.
+    pub(super) fn on_timer(&mut self, now: LocalTime) {
+        let Some(congestion) = &mut self.congestion else {
+            return;
+        };
+        let last_ack_at = self.last_ack_at;
+        let unacked = self
+            .window
+            .iter_mut()
+            .flatten()
+            .filter(|message| !message.lost);
+        let mut timed_out = false;
+        for pending in unacked.filter(|pending| pending.deadline <= now) {
+            match last_ack_at.map(|last_ack_at| last_ack_at.after(pending.timeout)) {
+                Some(extended_deadline) if extended_deadline > now => {
+                    pending.deadline = extended_deadline
+                }
+                _ => timed_out = true,
+            }
+        }
+        if timed_out {
+            congestion.on_timeout(now);
+            let all = self.window.iter_mut().flatten();
+            all.for_each(|pending| pending.lost = true);
+        }
+    }
+
+    fn slot(&mut self, seq: u64) -> Option<&mut Option<UnackedMessage<M>>> {
+        let index = usize::try_from(seq.checked_sub(self.base)?).ok()?;
+        self.window.get_mut(index)
+    }
+
+    fn advance_base(&mut self) {
+        while let Some(None) = self.window.front() {
+            self.window.pop_front();
+            self.base += 1;
+        }
+    }
+
+    /// Abandons the overdue messages that have been transmitted `max_attempts` times, and returns their count.
+    pub(super) fn abandon_exhausted(&mut self, now: LocalTime, max_attempts: u32) -> u32 {
+        let mut abandoned = 0;
+        for slot in &mut self.window {
+            let is_exhausted = |pending: &UnackedMessage<M>| {
+                pending.deadline <= now && pending.attempt + 1 >= max_attempts
+            };
+            if slot.as_ref().is_some_and(is_exhausted) {
+                *slot = None;
+                abandoned += 1;
+            }
+        }
+        self.advance_base();
+        abandoned
+    }
+
+    /// Returns the messages to retransmit at `now`, with their sequence numbers. The caller must give each one a new
+    /// deadline.
+    pub(super) fn due_for_retransmission(
+        &mut self,
+        now: LocalTime,
+    ) -> impl Iterator<Item = (u64, &mut UnackedMessage<M>)> {
+        let (available, has_congestion_control) =
+            (self.available_cwnd(), self.congestion.is_some());
+        let unacked = (self.base..).zip(&mut self.window);
+        unacked
+            .filter_map(|(seq, slot)| Some((seq, slot.as_mut()?)))
+            .filter(move |(_, pending)| match has_congestion_control {
+                true => pending.lost,
+                false => pending.deadline <= now,
+            })
+            .take(available)
+    }
+
+    /// Returns whether a message is marked as lost and the congestion window has space to retransmit it.
+    pub(super) fn can_retransmit_lost(&self) -> bool {
+        self.congestion.is_some()
+            && self.window.iter().flatten().any(|message| message.lost)
+            && self.available_cwnd() > 0
+    }
+
+    /// Recomputes the earliest retransmission deadline.
+    pub(super) fn update_next_deadline(&mut self) {
+        let unacked = self.window.iter().flatten().filter(|message| !message.lost);
+        let deadlines = unacked.map(|pending| pending.deadline);
+        self.next_deadline = deadlines.min().unwrap_or(LocalTime::from_nanos(i64::MAX));
+    }
+}

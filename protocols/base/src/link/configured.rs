@@ -1,0 +1,250 @@
+//! Run-time selection of the point-to-point link. All variants carry type-erased messages, so they are compiled only
+//! once.
+
+use core::convert::identity;
+
+use derive_more::Display;
+use kernel::prelude::*;
+use macros::payload;
+
+use super::any_message::AnyMessage;
+use super::arq::{
+    DeliveryRecord, Frame, RetransmissionConfig, Retransmit, UNEXPECTED_FRAME, WINDOW_SIZE,
+};
+use super::assumed::AssumedLink;
+use super::authenticated::{AuthenticFairLoss, Authenticator, Keyring, Sealed};
+use super::batching::{Batch, BatchConfig, BatchingLink};
+use super::fifo::{FifoFrame, FifoLink};
+use super::logged::{DeliveredLog, LoggedLink};
+use super::reliable::ReliableLink;
+use super::stubborn::{StubbornConfig, StubbornLink};
+use super::tcp::{Segment, Tcp, TcpLink, TcpSettings};
+
+/// The type of a link, and its settings.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum LinkConfig {
+    /// No link layer. Messages go directly to the network, which is assumed to provide the required guarantee.
+    PassThrough,
+    /// A link that combines messages into batches.
+    Batching(BatchConfig),
+    /// A stubborn link, which retransmits messages periodically.
+    Stubborn(StubbornConfig),
+    /// A reliable link, which uses acks, retransmission and duplicate detection.
+    Reliable(RetransmissionConfig),
+    /// A reliable link that keeps its receiver state in stable storage.
+    Logged(RetransmissionConfig),
+    /// A FIFO link on top of a reliable link.
+    Fifo(RetransmissionConfig),
+    /// A reliable link on top of message authentication.
+    Authenticated(RetransmissionConfig),
+    /// A link on top of TCP connections.
+    Tcp(TcpSettings),
+}
+
+/// A frame of any link type.
+#[payload]
+#[derive(Display)]
+#[serde(rename = "Either")] // If a type's serde name is `Either`, the message kind is taken from the inner value.
+pub enum AnyFrame<M> {
+    /// A message without framing.
+    Passing(M),
+    /// A frame of a stubborn, reliable or logged link.
+    Plain(Frame<M>),
+    /// A frame of a FIFO link.
+    Fifo(Frame<FifoFrame<M>>),
+    /// A frame of an authenticated link.
+    Sealed(Sealed<Frame<M>>),
+    /// A batch of messages.
+    Batch(Batch<M>),
+    /// A TCP segment.
+    Tcp(Segment<M>),
+}
+
+impl<M> AnyFrame<M> {
+    /// Applies a function to each inner message.
+    pub(super) fn map<N>(self, mut convert: impl FnMut(M) -> N) -> AnyFrame<N> {
+        match self {
+            AnyFrame::Passing(msg) => AnyFrame::Passing(convert(msg)),
+            AnyFrame::Plain(frame) => AnyFrame::Plain(frame.map(convert)),
+            AnyFrame::Fifo(frame) => AnyFrame::Fifo(frame.map(|inner| inner.map(convert))),
+            AnyFrame::Sealed(sealed) => AnyFrame::Sealed(sealed.map(|frame| frame.map(convert))),
+            AnyFrame::Batch(batch) => {
+                AnyFrame::Batch(Batch(batch.0.into_iter().map(convert).collect()))
+            }
+            AnyFrame::Tcp(segment) => AnyFrame::Tcp(segment.map(convert)),
+        }
+    }
+}
+
+type FifoStack = Stack<FifoLink<AnyMessage, Reliable>, ReliableLink<FifoFrame<AnyMessage>>>;
+type AuthenticatedStack =
+    Stack<ReliableLink<AnyMessage, AuthenticFairLoss>, Authenticator<Frame<AnyMessage>>>;
+type TcpStack = Stack<TcpLink<AnyMessage>, Tcp<AnyMessage>>;
+
+/// One endpoint of the link that a [`LinkConfig`] selects.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(super) enum ConfiguredLink {
+    PassThrough(AssumedLink<AnyMessage, FairLoss>),
+    Batching(BatchingLink<AnyMessage>),
+    Stubborn(StubbornLink<AnyMessage>),
+    Reliable(ReliableLink<AnyMessage>),
+    Logged(LoggedLink<AnyMessage>),
+    Fifo(FifoStack),
+    Authenticated(AuthenticatedStack),
+    Tcp(TcpStack),
+}
+
+impl ConfiguredLink {
+    /// Creates the link endpoint for the owner of `keys`.
+    pub(super) fn new(link_config: LinkConfig, keys: Keyring) -> Self {
+        match link_config {
+            LinkConfig::PassThrough => ConfiguredLink::PassThrough(AssumedLink::new()),
+            LinkConfig::Batching(config) => ConfiguredLink::Batching(BatchingLink::new(config)),
+            LinkConfig::Stubborn(config) => ConfiguredLink::Stubborn(StubbornLink::new(config)),
+            LinkConfig::Reliable(config) => ConfiguredLink::Reliable(ReliableLink::new(config)),
+            LinkConfig::Logged(config) => ConfiguredLink::Logged(LoggedLink::new(config)),
+            LinkConfig::Fifo(config) => {
+                ConfiguredLink::Fifo(FifoLink::new(WINDOW_SIZE).over(ReliableLink::new(config)))
+            }
+            LinkConfig::Authenticated(config) => ConfiguredLink::Authenticated(
+                ReliableLink::new(config).over(Authenticator::new(keys)),
+            ),
+            LinkConfig::Tcp(settings) => {
+                ConfiguredLink::Tcp(TcpLink::default().over(Tcp::new(settings)))
+            }
+        }
+    }
+
+    /// Passes an event to the selected link. This function is not generic, so it is compiled only once.
+    fn dispatch(&mut self, event: Event<ConfiguredLink>, mut fx: &mut dyn Emit<ConfiguredLink>) {
+        let fx = &mut fx;
+        match self {
+            ConfiguredLink::PassThrough(link) => forward(link, event, fx),
+            ConfiguredLink::Batching(link) => forward(link, event, fx),
+            ConfiguredLink::Stubborn(link) => forward(link, event, fx),
+            ConfiguredLink::Reliable(link) => forward(link, event, fx),
+            ConfiguredLink::Logged(link) => forward(link, event, fx),
+            ConfiguredLink::Fifo(link) => forward(link, event, fx),
+            ConfiguredLink::Authenticated(link) => forward(link, event, fx),
+            ConfiguredLink::Tcp(link) => forward(link, event, fx),
+        }
+    }
+}
+
+impl Protocol for ConfiguredLink {
+    type Offers = Link<AnyMessage, FairLoss>;
+    type Needs = Net<AnyFrame<AnyMessage>>;
+    type Timer = Retransmit;
+    type Disk = DeliveredLog<AnyMessage>;
+
+    fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
+        self.dispatch(event, fx);
+    }
+
+    /// Resets all TCP connections. The other links have nothing to close.
+    fn leave(&mut self, fx: &mut impl Effects<Self>) {
+        if let ConfiguredLink::Tcp(link) = self {
+            link.leave(&mut fx.map_effects(to_common_effect));
+        }
+    }
+}
+
+/// Conversions between the types of one link and the common types of [`ConfiguredLink`].
+trait LinkVariant:
+    Protocol<Offers = Link<AnyMessage, Self::Provided>, Needs = Net<Self::Frame>>
+{
+    /// The guarantee that this link provides.
+    type Provided: Guarantee;
+    /// The frame type that this link sends.
+    type Frame: Payload;
+
+    fn wrap(frame: Self::Frame) -> AnyFrame<AnyMessage>;
+    /// Extracts this link's frame. Returns `None` if the frame belongs to another type of link.
+    fn unwrap(frame: AnyFrame<AnyMessage>) -> Option<Self::Frame>;
+    /// Returns this link's representation of the `Retransmit` timer, or `None` if it has no timer.
+    fn timer() -> Option<Self::Timer>;
+    /// Converts the persisted log to this link's disk state. Links without stable storage start from the default state.
+    fn disk(_: DeliveredLog<AnyMessage>) -> Self::Disk {
+        Self::Disk::default()
+    }
+    fn write(write: <Self::Disk as Disk>::Write) -> DeliveryRecord<AnyMessage>;
+}
+
+/// Converts an event to the types of `link` and passes it on.
+fn forward<L: LinkVariant>(
+    link: &mut L,
+    event: Event<ConfiguredLink>,
+    fx: &mut &mut dyn Emit<ConfiguredLink>,
+) {
+    let frame = |arrival: Arrival<_>| arrival.filter_map(L::unwrap);
+    match event.filter_map(L::disk, Some, frame, |Retransmit| L::timer()) {
+        Some(event) => link.on(event, &mut fx.map_effects(to_common_effect)),
+        None => fx.mark(UNEXPECTED_FRAME),
+    }
+}
+
+/// Converts an effect of one link to the common types.
+fn to_common_effect<L: LinkVariant>(effect: Effect<L>) -> Effect<ConfiguredLink> {
+    effect.map(
+        |transmit| transmit.map(L::wrap),
+        identity,
+        |_| Retransmit,
+        L::write,
+    )
+}
+
+/// Implements `LinkVariant`. The arguments are
+/// `link, guarantee, frame type, AnyFrame variant; timer; write conversion`, optionally followed by
+/// `; disk conversion`.
+macro_rules! impl_link_variant {
+    ($link:ty, $guarantee:ty, $frame:ty, $variant:path; $timer:expr; $write:expr $(; $disk:expr)?) => {
+        impl LinkVariant for $link {
+            type Provided = $guarantee;
+            type Frame = $frame;
+
+            fn wrap(frame: $frame) -> AnyFrame<AnyMessage> {
+                $variant(frame)
+            }
+
+            fn unwrap(frame: AnyFrame<AnyMessage>) -> Option<$frame> {
+                match frame {
+                    $variant(frame) => Some(frame),
+                    _ => None,
+                }
+            }
+
+            fn timer() -> Option<Self::Timer> {
+                $timer
+            }
+
+            $(fn disk(log: DeliveredLog<AnyMessage>) -> DeliveredLog<AnyMessage> {
+                $disk(log)
+            })?
+
+            fn write(write: <Self::Disk as Disk>::Write) -> DeliveryRecord<AnyMessage> {
+                $write(write)
+            }
+        }
+    };
+}
+
+impl_link_variant!(AssumedLink<AnyMessage, FairLoss>, FairLoss, AnyMessage, AnyFrame::Passing; None; no_write);
+impl_link_variant!(BatchingLink<AnyMessage>, FairLoss, Batch<AnyMessage>, AnyFrame::Batch; Some(Retransmit); no_write);
+impl_link_variant!(StubbornLink<AnyMessage>, Stubborn, Frame<AnyMessage>, AnyFrame::Plain; Some(Retransmit); no_write);
+impl_link_variant!(ReliableLink<AnyMessage>, Reliable, Frame<AnyMessage>, AnyFrame::Plain; Some(Retransmit); no_write);
+impl_link_variant!(LoggedLink<AnyMessage>, Logged, Frame<AnyMessage>, AnyFrame::Plain; Some(Retransmit); identity; identity);
+impl_link_variant!(FifoStack, Fifo, Frame<FifoFrame<AnyMessage>>, AnyFrame::Fifo; Some(Either::Right(Retransmit)); no_stack_write);
+impl_link_variant!(AuthenticatedStack, Authenticated, Sealed<Frame<AnyMessage>>, AnyFrame::Sealed; Some(Either::Left(Retransmit)); no_stack_write);
+impl_link_variant!(TcpStack, FairLoss, Segment<AnyMessage>, AnyFrame::Tcp; Some(Either::Right(Retransmit)); no_stack_write);
+
+/// Converts the disk write of a link without storage. Such a write cannot exist, so this function is never called.
+fn no_write<T>(write: Never) -> T {
+    match write {}
+}
+
+/// Converts the disk write of two stacked links without storage. This function is never called.
+fn no_stack_write<T>(write: Either<Never, Never>) -> T {
+    match write {
+        Either::Left(write) | Either::Right(write) => no_write(write),
+    }
+}

@@ -1,0 +1,43 @@
+//! The no-creation and authenticity properties of links.
+
+use alloc::collections::BTreeSet;
+use alloc::format;
+
+use kernel::overlay::Overlay;
+use kernel::port::Payload;
+use kernel::property::{Checker, Observation, always};
+use kernel::summary::summary;
+
+use super::ledger::{Port, Transmission};
+
+/// Checker for no creation (FLL3, SL2, PL3, LPL3, FPL3): if a process `q` delivers a message with sender `p`, then `p`
+/// previously sent that message to `q`.
+///
+/// Authenticity (AL3) is the same property, restricted to senders that are neither Byzantine nor excluded.
+pub(super) fn no_creation<M: Payload>(
+    overlay: Overlay,
+    checks_untrusted_senders: bool,
+) -> impl Checker<Port<M>> {
+    let sent = BTreeSet::<Transmission<M>>::new();
+    always::<Port<M>, _>("delivery", sent, move |sent, cx, observation| {
+        match *observation {
+            Observation::Requested(from, transmit) => {
+                sent.extend(Transmission::sent(from, transmit, &overlay));
+            }
+            Observation::Indicated(to, arrival)
+                if checks_untrusted_senders || !cx.failures.is_untrusted(arrival.from) =>
+            {
+                cx.count();
+                if !sent.contains(&Transmission::delivered(to, arrival)) {
+                    let (from, node, msg) = (arrival.from.0, to.0, summary(&arrival.msg));
+                    let message = format!(
+                        "node {node} delivered {msg} from node {from}, which never sent it to node {node}"
+                    );
+                    return cx.violation(&[to], message);
+                }
+            }
+            _ => (),
+        }
+        Ok(())
+    })
+}

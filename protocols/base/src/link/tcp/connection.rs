@@ -1,0 +1,466 @@
+//! The state machine of one end of a connection.
+
+use kernel::prelude::*;
+
+use super::endpoint::Tcp;
+use super::port::{CloseReason, ConnectionId, SocketEvent};
+use super::receive_buffer::{Position, ReceiveBuffer};
+use super::retransmission::RetransmissionTimer;
+use super::segment::{Control, DataSegment, Header, Padding, Segment, Token};
+use super::send_buffer::{SendBuffer, SentSegment};
+use super::settings::{TcpSettings, Tls};
+
+/// The size of each flight of a TLS handshake, in bytes.
+const TLS_FLIGHT: u16 = 512;
+/// The maximum number of retransmissions of a SYN-ACK or a FIN.
+const MAX_CONTROL_RETRIES: u32 = 5;
+
+/// The result of an event. An error ends the connection.
+pub(super) type Status = Result<(), CloseReason>;
+
+/// The environment of one event. The effect sink is type-erased, so the handlers are compiled once per message type.
+pub(super) struct Context<'a, M: Payload> {
+    pub(super) settings: TcpSettings,
+    pub(super) now: LocalTime,
+    pub(super) fx: &'a mut dyn Emit<Tcp<M>>,
+}
+
+impl<M: Payload> Context<'_, M> {
+    /// Sends a segment without data.
+    pub(super) fn send(&mut self, to: NodeId, control: Control) {
+        self.fx.send(to, Segment::Control(control));
+    }
+
+    fn is_due(&self, deadline: Option<LocalTime>) -> bool {
+        deadline.is_some_and(|deadline| deadline <= self.now)
+    }
+}
+
+/// The phase of a connection at one end.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(super) enum State {
+    /// The client awaits the SYN-ACK.
+    SynSent,
+    /// The server awaits the segment that completes the TCP handshake.
+    SynReceived,
+    /// The connection has this position in the server's accept queue. Data is acknowledged but not delivered.
+    Queued(u64),
+    /// The TLS handshake, if any, is in progress.
+    Securing,
+    /// Messages flow in both directions.
+    Open,
+    /// The layer above closed the connection, and the FIN is unacknowledged.
+    FinSent,
+}
+
+/// One end of a connection.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(super) struct Connection<M> {
+    id: ConnectionId,
+    pub(super) peer: NodeId,
+    pub(super) state: State,
+    /// The server's token. A client has none before the SYN-ACK, and a connection to the node itself never has one.
+    pub(super) token: Option<Token>,
+    /// The time of this connection's entry in the endpoint's wakeups.
+    pub(super) wakeup: Option<LocalTime>,
+    tls: Tls,
+    outgoing: SendBuffer<M>,
+    incoming: ReceiveBuffer<M>,
+    timer: RetransmissionTimer,
+    ack_deadline: Option<LocalTime>,
+    idle_deadline: Option<LocalTime>,
+    /// The number of `Flush` requests that await their `Writable`.
+    pending_flushes: u32,
+    /// Whether the peer's FIN has arrived. The connection then remains only to deliver its buffered messages.
+    is_peer_closed: bool,
+}
+
+impl<M: Payload> Connection<M> {
+    /// Creates the client's end and sends the SYN.
+    pub(super) fn connect(id: ConnectionId, to: NodeId, cx: &mut Context<'_, M>) -> Self {
+        let mut connection = Connection::new(id, to, State::SynSent, cx);
+        if to == id.client {
+            connection.state = State::Open;
+            cx.fx.indicate(SocketEvent::Connected(id));
+        } else {
+            connection.send_control(cx);
+            connection.timer.start(cx.now);
+        }
+        connection
+    }
+
+    /// Creates the server's end and sends the SYN-ACK. `window` is the client's receive window.
+    pub(super) fn from_syn(
+        id: ConnectionId,
+        token: Token,
+        window: u64,
+        cx: &mut Context<'_, M>,
+    ) -> Self {
+        let mut connection = Connection::new(id, id.client, State::SynReceived, cx);
+        connection.token = Some(token);
+        connection.outgoing.open_window(window);
+        connection.send_control(cx);
+        connection.timer.start(cx.now);
+        connection
+    }
+
+    fn new(id: ConnectionId, peer: NodeId, state: State, cx: &Context<'_, M>) -> Self {
+        Connection {
+            id,
+            peer,
+            state,
+            token: None,
+            wakeup: None,
+            tls: cx.settings.tls,
+            outgoing: SendBuffer::new(),
+            incoming: ReceiveBuffer::new(cx.settings.window),
+            timer: RetransmissionTimer::default(),
+            ack_deadline: None,
+            idle_deadline: None,
+            pending_flushes: 0,
+            is_peer_closed: false,
+        }
+    }
+
+    /// Returns whether this is the end that opened the connection.
+    pub(super) fn is_client(&self) -> bool {
+        self.peer != self.id.client || self.token.is_none()
+    }
+
+    /// Returns whether the layer above knows the connection and has not closed it.
+    pub(super) fn is_visible(&self) -> bool {
+        matches!(self.state, State::SynSent | State::Securing | State::Open)
+    }
+
+    /// Returns the earliest time at which [`Connection::on_wakeup`] has work to do.
+    pub(super) fn deadline(&self, settings: &TcpSettings) -> Option<LocalTime> {
+        let expiry = self.timer.expiry(settings.user_timeout);
+        let deadlines = [
+            self.timer.deadline,
+            expiry,
+            self.ack_deadline,
+            self.idle_deadline,
+        ];
+        deadlines.into_iter().flatten().min()
+    }
+
+    /// Handles a `Write`. Data for a peer that has closed the connection is discarded.
+    pub(super) fn write(&mut self, padding: u32, msg: Option<M>, cx: &mut Context<'_, M>) {
+        if self.state == State::Open && self.token.is_none() {
+            if let Some(msg) = msg {
+                cx.fx.send(self.peer, Segment::Loopback(msg));
+            }
+        } else if !self.is_peer_closed {
+            self.outgoing.write(padding, msg);
+        }
+    }
+
+    /// Handles a `Flush`.
+    pub(super) fn flush(&mut self) {
+        self.pending_flushes = self.pending_flushes.saturating_add(1);
+    }
+
+    /// Handles a `Read`.
+    pub(super) fn read(&mut self) {
+        self.incoming.read();
+    }
+
+    /// Handles a `Close`. Returns whether a FIN was sent. Otherwise, the connection has ended.
+    pub(super) fn close(&mut self, cx: &mut Context<'_, M>) -> bool {
+        if self.token.is_none() || self.is_peer_closed || self.outgoing.len() > 0 {
+            self.abort(cx);
+            return false;
+        }
+        self.state = State::FinSent;
+        (self.ack_deadline, self.idle_deadline) = (None, None);
+        self.timer.backoffs = 0;
+        self.timer.start(cx.now);
+        self.send_control(cx);
+        true
+    }
+
+    /// Sends an RST, unless the peer has closed the connection or has not sent its token yet.
+    pub(super) fn abort(&self, cx: &mut Context<'_, M>) {
+        if self.token.is_some() && !self.is_peer_closed {
+            cx.send(self.peer, Control::Rst(self.id, self.token));
+        }
+    }
+
+    /// Completes the TCP handshake at the client. The final ack is piggybacked if there is data to send.
+    pub(super) fn on_syn_ack(&mut self, token: Token, window: u64, tls: Tls, now: LocalTime) {
+        if self.state == State::SynSent {
+            (self.state, self.token, self.tls) = (State::Securing, Some(token), tls);
+            self.outgoing.open_window(window);
+            self.timer.finish_handshake(now);
+        }
+        self.request_ack(now);
+    }
+
+    /// Completes the TCP handshake at the server.
+    pub(super) fn enqueue(&mut self, position: u64, now: LocalTime) {
+        self.state = State::Queued(position);
+        self.timer.finish_handshake(now);
+    }
+
+    /// Passes a connection from the accept queue to the layer above.
+    pub(super) fn accept(&mut self, cx: &mut Context<'_, M>) {
+        self.state = State::Securing;
+        self.restart_idle_timeout(cx);
+        cx.fx.indicate(SocketEvent::Accepted(self.id));
+    }
+
+    /// Schedules an ack for `deadline`, unless one is due earlier.
+    pub(super) fn request_ack(&mut self, deadline: LocalTime) {
+        if self.state != State::FinSent && !self.is_peer_closed {
+            self.ack_deadline = Some(self.ack_deadline.map_or(deadline, |it| it.min(deadline)));
+        }
+    }
+
+    /// Handles the acknowledgment and the window in a header from the peer.
+    pub(super) fn on_ack(&mut self, header: &Header, cx: &mut Context<'_, M>) {
+        if self.state == State::FinSent {
+            return;
+        }
+        let outcome = self.outgoing.on_ack(header);
+        if let Some(sent_at) = outcome.sent_at {
+            self.timer.rtt.add_sample(cx.now.since(sent_at));
+            self.timer.backoffs = 0;
+        }
+        match (outcome.is_progress, self.outgoing.has_in_flight()) {
+            (true, true) => {
+                self.timer.backoffs = 0;
+                self.timer.start(cx.now);
+            }
+            // Without a sample, the next segment inherits the backoff, because the RTT may have grown (Karn).
+            (true, false) => self.timer.stop(),
+            // A peer that responds to zero-window probes is alive.
+            (false, false) => self.timer.waiting_since = None,
+            (false, true) => (),
+        }
+        if outcome.is_loss {
+            self.retransmit_data(cx);
+        }
+    }
+
+    /// Handles a segment with data. New data for a closed connection resets it.
+    pub(super) fn on_data(&mut self, segment: DataSegment<M>, cx: &mut Context<'_, M>) -> Status {
+        if self.state == State::FinSent && segment.header.seq >= self.incoming.next() {
+            self.abort(cx);
+            return Err(CloseReason::Reset);
+        }
+        self.on_ack(&segment.header, cx);
+        let position = self.incoming.insert(segment);
+        if position == Position::OutOfOrder {
+            cx.fx.mark("tcp_out_of_order");
+        }
+        if position != Position::Unacceptable {
+            self.restart_idle_timeout(cx);
+        }
+        self.request_ack(match position {
+            Position::InOrder => cx.now.after(cx.settings.delayed_ack),
+            _ => cx.now,
+        });
+        Ok(())
+    }
+
+    /// Handles a message that this node wrote to itself.
+    pub(super) fn on_loopback(&mut self, msg: M) {
+        self.incoming.push_loopback(msg);
+    }
+
+    /// Handles the peer's FIN. The peer no longer reads, so all outgoing data is discarded.
+    pub(super) fn on_fin(&mut self) -> Status {
+        if matches!(self.state, State::SynReceived | State::FinSent) {
+            return Err(CloseReason::Eof);
+        }
+        self.is_peer_closed = true;
+        self.outgoing = SendBuffer::new();
+        self.timer.stop();
+        self.ack_deadline = None;
+        Ok(())
+    }
+
+    /// Handles an RST. After the peer's FIN, an RST only responds to a delayed segment and is ignored.
+    pub(super) fn on_reset(&self) -> Status {
+        match self.state {
+            State::SynSent => Err(CloseReason::Refused),
+            _ if self.is_peer_closed => Ok(()),
+            _ => Err(CloseReason::Reset),
+        }
+    }
+
+    /// Handles the timeouts that are due, except for the delayed ack.
+    pub(super) fn on_wakeup(&mut self, cx: &mut Context<'_, M>) -> Status {
+        self.wakeup = None;
+        if cx.is_due(self.timer.expiry(cx.settings.user_timeout)) {
+            self.abort(cx);
+            return Err(match self.is_client() && self.state != State::Open {
+                true => CloseReason::ConnectTimeout,
+                false => CloseReason::TimedOut,
+            });
+        }
+        if cx.is_due(self.timer.deadline) {
+            self.on_retransmission_timeout(cx)?;
+        }
+        if cx.is_due(self.idle_deadline) {
+            self.restart_idle_timeout(cx);
+            cx.fx.indicate(SocketEvent::Idle(self.id));
+        }
+        Ok(())
+    }
+
+    fn on_retransmission_timeout(&mut self, cx: &mut Context<'_, M>) -> Status {
+        // The client may already have sent data, which would be lost if the server forgot the handshake.
+        let is_bounded = self.state == State::FinSent
+            || self.state == State::SynReceived && !cx.settings.keeps_connections();
+        if is_bounded && self.timer.backoffs >= MAX_CONTROL_RETRIES {
+            return Err(CloseReason::TimedOut);
+        }
+        self.timer.back_off(cx.now);
+        if matches!(
+            self.state,
+            State::SynSent | State::SynReceived | State::FinSent
+        ) {
+            cx.fx.mark("tcp_retransmitted");
+            self.send_control(cx);
+        } else if self.outgoing.has_in_flight() {
+            self.retransmit_data(cx);
+        } else if let Some(header) = self.header() {
+            cx.send(self.peer, Control::WindowProbe(header));
+        }
+        Ok(())
+    }
+
+    /// Delivers and sends everything that the current state allows. Runs after every event of this connection.
+    pub(super) fn advance(&mut self, cx: &mut Context<'_, M>) -> Status {
+        if self.state == State::Securing {
+            self.advance_tls(cx);
+        }
+        if self.state == State::Open {
+            if let Some(msg) = self.incoming.deliver() {
+                cx.fx.indicate(SocketEvent::Received {
+                    connection: self.id,
+                    from: self.peer,
+                    msg,
+                });
+            }
+            self.send_data(cx);
+        }
+        if self.is_peer_closed && self.is_visible() && !self.incoming.has_messages() {
+            return Err(CloseReason::Eof);
+        }
+        if self.is_visible() && self.outgoing.len() <= cx.settings.window {
+            for _ in 0..core::mem::take(&mut self.pending_flushes) {
+                cx.fx.indicate(SocketEvent::Writable(self.id));
+            }
+        }
+        if self.incoming.needs_ack() {
+            self.request_ack(cx.now);
+        }
+        if cx.is_due(self.ack_deadline)
+            && let Some(header) = self.header()
+        {
+            cx.send(self.peer, Control::Ack(header));
+        }
+        Ok(())
+    }
+
+    /// Sends the next TLS flight, and opens the connection after the last one. The flights alternate and are the first
+    /// bytes of each stream, so the stream offsets are the state of the handshake.
+    fn advance_tls(&mut self, cx: &mut Context<'_, M>) {
+        let flight = u64::from(TLS_FLIGHT);
+        let (received, total) = (self.incoming.next() / flight, self.tls.round_trips());
+        let due = total.min(received + u64::from(self.is_client()));
+        while self.outgoing.next() / flight < due && !self.is_peer_closed {
+            let was_idle = !self.outgoing.has_in_flight();
+            let segment = self.outgoing.send_handshake(TLS_FLIGHT, cx.now);
+            self.transmit(segment, cx);
+            if was_idle {
+                self.timer.start(cx.now);
+            }
+        }
+        if received >= total {
+            self.state = State::Open;
+            if self.is_client() {
+                cx.fx.indicate(SocketEvent::Connected(self.id));
+            }
+        }
+    }
+
+    /// Sends new segments. Starts probing if the peer's window blocks the data and no ack is expected.
+    fn send_data(&mut self, cx: &mut Context<'_, M>) {
+        let mut was_idle = !self.outgoing.has_in_flight();
+        while let Some(segment) = self.outgoing.send_next(cx.settings.nodelay, cx.now) {
+            if core::mem::take(&mut was_idle) {
+                let was_probing = self.timer.deadline.is_some();
+                if was_probing {
+                    self.timer.backoffs = 0;
+                }
+                self.timer.start(cx.now);
+            }
+            self.restart_idle_timeout(cx);
+            self.transmit(segment, cx);
+        }
+        if self.outgoing.len() > 0 && self.timer.deadline.is_none() {
+            cx.fx.mark("tcp_zero_window");
+            self.timer.start(cx.now);
+            self.timer.waiting_since = None;
+        }
+    }
+
+    /// Sends the SYN, SYN-ACK or FIN whose response the current state awaits, if any.
+    pub(super) fn send_control(&self, cx: &mut Context<'_, M>) {
+        let (connection, window, tls) = (self.id, cx.settings.window, self.tls);
+        let control = match (self.state, self.token) {
+            (State::SynSent, _) => Control::Syn { connection, window },
+            (State::SynReceived, Some(token)) => Control::SynAck {
+                connection,
+                token,
+                window,
+                tls,
+            },
+            (State::FinSent, Some(token)) => Control::Fin(connection, token),
+            _ => return,
+        };
+        cx.send(self.peer, control);
+    }
+
+    fn retransmit_data(&mut self, cx: &mut Context<'_, M>) {
+        if let Some(segment) = self.outgoing.retransmit() {
+            cx.fx.mark("tcp_retransmitted");
+            self.transmit(segment, cx);
+        }
+    }
+
+    fn transmit(&mut self, segment: SentSegment<M>, cx: &mut Context<'_, M>) {
+        let Some(mut header) = self.header() else {
+            return;
+        };
+        (header.seq, header.len) = (segment.seq, segment.len);
+        header.padding = Padding(segment.padding);
+        let (msg, rest) = (segment.msg, segment.rest);
+        let segment = Segment::Stream(DataSegment { header, msg, rest });
+        cx.fx.send(self.peer, segment);
+    }
+
+    /// Returns the header of an empty segment, which replaces any pending ack. Returns `None` without a token.
+    fn header(&mut self) -> Option<Header> {
+        self.ack_deadline = None;
+        let (ack, window_end) = self.incoming.advertise();
+        Some(Header {
+            connection: self.id,
+            token: self.token?,
+            seq: self.outgoing.next(),
+            len: 0,
+            ack,
+            window_end,
+            padding: Padding::default(),
+        })
+    }
+
+    fn restart_idle_timeout(&mut self, cx: &Context<'_, M>) {
+        if self.is_visible() && !self.is_client() {
+            self.idle_deadline = cx.settings.idle_timeout.map(|it| cx.now.after(it));
+        }
+    }
+}

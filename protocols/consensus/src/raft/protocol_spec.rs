@@ -1,0 +1,77 @@
+//! The scenario parameters and layers of `Raft`.
+
+use kernel::prelude::*;
+use kernel::settings::Variation;
+use kernel::text::Text;
+
+use super::{Message, Raft, Settings};
+use crate::replicated_log::{LogRequest, ReplicatedLog, SAMPLE_COMMANDS};
+use crate::request_ids::{CommandWithId, RequestIds};
+
+/// The settings of `Raft`.
+#[derive(Clone, Copy, Debug, macros::Settings)]
+#[marks(
+    ..Settings::MARKS,
+    membership_changed = "the leader appended a membership change",
+    learner_added = "the leader started to replicate its log to a non-voting learner",
+    transfer_started = "the leader stopped accepting requests to transfer its leadership",
+    transfer_aborted = "a leadership transfer timed out, and the leader resumed accepting requests",
+)]
+pub struct RaftSpec {
+    /// Number of initial members, starting at node 0. Default: all nodes.
+    #[setting(range = 1..=u32::MAX)]
+    #[setting(map = members.filter(|count| reader.has_nodes("members", u64::from(*count))))]
+    members: Option<u32>,
+    /// Whether `Add` makes a node a non-voting learner first, and a voter only after it has caught up.
+    #[setting(default = false)]
+    learners: bool,
+    #[setting(flatten)]
+    settings: Settings,
+}
+
+impl ProtocolSpec for RaftSpec {
+    const INFO: ProtocolInfo = ProtocolInfo {
+        name: "Raft",
+        description: "leader-based consensus on a replicated log",
+        messages: MessageComplexity::Approximate("2*(n-1) per command, plus heartbeats"),
+        source: "Ongaro, Ousterhout 2014",
+        layers: &["Raft"],
+        fault_model: FaultModel::CrashRecovery,
+        warning_marks: &["change_postponed", "membership_changed"],
+        template: Template::LONG_DEADLINE,
+        ..ProtocolInfo::DEFAULT
+    };
+    type Port = ReplicatedLog<Text>;
+    type Message = Message<CommandWithId<Text>>;
+    type Links = FairLoss;
+
+    /// Returns the operations that `--vary-settings` may add. Membership changes forfeit `no_lost_command`, because
+    /// they can leave the cluster without a live majority. Commands forfeit it too if some nodes may not be members,
+    /// because only members are guaranteed to reach the leader.
+    fn sample_operations(&self, workload: &[LogRequest<Text>]) -> Option<&'static [Variation]> {
+        const CHANGES: Variation =
+            Variation::of(&["Add({node})", "Remove({node})"]).forfeits(&["no_lost_command"]);
+        const WITH_ALL_MEMBERS: &[Variation] = &[SAMPLE_COMMANDS, CHANGES];
+        const WITH_NON_MEMBERS: &[Variation] =
+            &[SAMPLE_COMMANDS.forfeits(&["no_lost_command"]), CHANGES];
+        let removes = workload
+            .iter()
+            .any(|it| matches!(it, LogRequest::Remove(_)));
+        match removes || self.members.is_some() {
+            true => Some(WITH_NON_MEMBERS),
+            false => Some(WITH_ALL_MEMBERS),
+        }
+    }
+
+    fn fault_assumptions(&self, nodes: u32) -> FaultAssumptions {
+        FaultTolerance::majority(self.members.unwrap_or(nodes)).into()
+    }
+
+    fn layers(self, _: NodeId) -> impl Layers<Self> {
+        RequestIds::default().over(Raft::new(Settings {
+            members: self.members,
+            learners: self.learners,
+            ..self.settings
+        }))
+    }
+}

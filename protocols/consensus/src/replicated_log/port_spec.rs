@@ -1,0 +1,82 @@
+//! The workload operations, properties and metrics of replicated logs of strings.
+
+use alloc::boxed::Box;
+use alloc::vec;
+use alloc::vec::Vec;
+
+use base::property_table::build_property_specs;
+use kernel::id::NodeId;
+use kernel::port_spec::{MetricSpec, PortSpec, PropertySpec};
+use kernel::settings::Variation;
+use kernel::text::Text;
+
+use crate::replicated_log::property::{ASSERTABLE, LogMetrics, checker};
+use crate::replicated_log::{LogRequest, ReplicatedLog, SAMPLE_COMMANDS};
+
+/// A workload operation.
+#[derive(macros::Settings)]
+pub enum Operation {
+    /// Append a command to the log.
+    #[setting(positional)]
+    Append {
+        /// Entry to append.
+        command: Text,
+    },
+    /// Compact the log into a snapshot.
+    Compact,
+    /// Add a node to the membership.
+    #[setting(positional)]
+    Add {
+        /// Node to add.
+        node: NodeId,
+    },
+    /// Remove a node from the membership.
+    #[setting(positional)]
+    Remove {
+        /// Node to remove.
+        node: NodeId,
+    },
+    /// Make a node the leader.
+    #[setting(positional)]
+    TransferLeadership {
+        /// Node that becomes the leader.
+        node: NodeId,
+    },
+}
+
+impl PortSpec for ReplicatedLog<Text> {
+    type Operation = Operation;
+
+    const SAMPLE_OPERATIONS: &'static [Variation] = &[SAMPLE_COMMANDS];
+
+    fn request(operation: Operation) -> Self::Request {
+        match operation {
+            Operation::Append { command } => LogRequest::Append(command),
+            Operation::Compact => LogRequest::Compact {
+                last_index: u64::MAX,
+                state: Vec::new(),
+            },
+            Operation::Add { node } => LogRequest::Add(node),
+            Operation::Remove { node } => LogRequest::Remove(node),
+            Operation::TransferLeadership { node } => LogRequest::TransferLeadership(node),
+        }
+    }
+
+    fn nth_request(request: &LogRequest<Text>, n: u64) -> LogRequest<Text> {
+        match request {
+            LogRequest::Append(command) => LogRequest::Append(command.numbered(n)),
+            other => other.clone(),
+        }
+    }
+
+    fn properties() -> Vec<PropertySpec<Self>> {
+        build_property_specs(ASSERTABLE.iter().copied(), |name, _| checker(name))
+    }
+
+    fn observers() -> Vec<MetricSpec<Self>> {
+        vec![MetricSpec {
+            metrics: LogMetrics::<Text>::METRICS,
+            observer: |_, _| Box::new(LogMetrics::<Text>::new()),
+        }]
+    }
+}

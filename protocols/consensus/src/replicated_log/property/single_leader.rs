@@ -1,0 +1,39 @@
+//! The `single_leader` property.
+
+use alloc::collections::BTreeMap;
+use alloc::format;
+
+use kernel::id::NodeId;
+use kernel::port::Payload;
+use kernel::property::{Checker, Ignored, Moment, Observation, always};
+
+use crate::replicated_log::port::{LogIndication, ReplicatedLog};
+
+/// The maximum number of terms that the checker stores.
+const MAX_STORED_TERMS: usize = 4096;
+
+/// Checks that all replicas that report a leader for a term report the same leader. This is Election Safety (Ongaro and
+/// Ousterhout 2014, fig. 3) as observed at the port.
+pub(super) fn single_leader<C: Payload>() -> impl Checker<ReplicatedLog<C>> {
+    // The leader of each term, and the moment at which it was first reported.
+    let leaders = BTreeMap::<u64, (NodeId, Ignored<Moment>)>::new();
+    always::<ReplicatedLog<C>, _>("leader", leaders, |leaders, cx, observation| {
+        if let Observation::Indicated(node, &LogIndication::Leader { term, leader }) = *observation
+            && let Some(leader) = leader
+        {
+            cx.count_if(!leaders.contains_key(&term));
+            let (known, since) = *leaders.entry(term).or_insert((leader, Ignored(cx.moment)));
+            if known != leader {
+                let description = format!(
+                    "node {} reported node {} as the leader of term {term}, which node {} already led",
+                    node.0, leader.0, known.0
+                );
+                return cx.conflict(since.0, &[leader, known], description);
+            }
+            if leaders.len() > MAX_STORED_TERMS {
+                leaders.pop_first();
+            }
+        }
+        Ok(())
+    })
+}

@@ -1,0 +1,4 @@
+//! Broken protocols that the checkers must catch.
+
+mod atomic_commit;
+mod consensus;

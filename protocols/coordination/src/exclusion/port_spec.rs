@@ -1,0 +1,51 @@
+//! The workload operations, properties and metrics of mutual exclusion.
+
+use alloc::boxed::Box;
+use alloc::vec;
+use alloc::vec::Vec;
+
+use base::property_table::build_property_specs;
+use kernel::port_spec::{MetricSpec, PortSpec, PropertySpec};
+use kernel::settings::Variation;
+
+use crate::exclusion::property::{ASSERTABLE, ExclusionMetrics, checker};
+use crate::exclusion::{Exclusion, ExclusionRequest};
+
+/// A workload operation.
+#[derive(macros::Settings)]
+pub enum Operation {
+    /// Request entry to the critical section.
+    Enter,
+    /// Exit the critical section early.
+    Exit,
+}
+
+impl PortSpec for Exclusion {
+    type Operation = Operation;
+
+    const SAMPLE_OPERATIONS: &'static [Variation] = &[Variation::of(&["Enter", "Exit"])];
+
+    fn request(operation: Operation) -> Self::Request {
+        match operation {
+            Operation::Enter => ExclusionRequest::Enter,
+            Operation::Exit => ExclusionRequest::Exit,
+        }
+    }
+
+    fn properties() -> Vec<PropertySpec<Self>> {
+        build_property_specs(ASSERTABLE.iter().copied(), |name, _| checker(name))
+    }
+
+    /// Request order is not guaranteed, because a later request can be granted before an earlier one has reached any
+    /// other node.
+    fn guarantees(property: &str) -> bool {
+        property != "request_order"
+    }
+
+    fn observers() -> Vec<MetricSpec<Self>> {
+        vec![MetricSpec {
+            metrics: ExclusionMetrics::METRICS,
+            observer: |_, _| Box::new(ExclusionMetrics::default()),
+        }]
+    }
+}

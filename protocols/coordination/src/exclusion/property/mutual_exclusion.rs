@@ -1,0 +1,42 @@
+//! The safety property of mutual exclusion and leases.
+
+use alloc::collections::BTreeMap;
+use alloc::format;
+
+use kernel::id::NodeId;
+use kernel::property::{Checker, Ignored, Moment, Observation, always};
+
+use super::exclusive::{AccessEvent, Exclusive};
+
+/// Checker for mutual exclusion (ME1): at most one process has exclusive access at any time.
+///
+/// A process has access from the grant until it reports the end of its access or crashes. A paused process reports
+/// nothing, so it keeps its access. Byzantine and excluded processes are ignored.
+pub(crate) fn mutual_exclusion<P: Exclusive>() -> impl Checker<P> {
+    // The processes that have access, each with the moment of its grant.
+    let holders = BTreeMap::<NodeId, Ignored<Moment>>::new();
+    always::<P, _>(P::WORDING.noun, holders, |holders, cx, observation| {
+        match *observation {
+            Observation::Indicated(node, indication)
+                if P::classify_indication(indication) == AccessEvent::Granted =>
+            {
+                cx.count();
+                if let Some((holder, since)) = holders.iter().find(|(holder, _)| **holder != node) {
+                    let (new, old, wording) = (node.0, holder.0, P::WORDING);
+                    let (acquired, held) = (wording.acquired, wording.held);
+                    let message = format!("node {new} {acquired} while node {old} {held}");
+                    return cx.conflict(since.0, &[*holder, node], message);
+                }
+                holders.entry(node).or_insert(Ignored(cx.moment));
+            }
+            Observation::Indicated(node, _)
+            | Observation::Crashed(node)
+            | Observation::Byzantine(node)
+            | Observation::Excluded(node) => {
+                holders.remove(&node);
+            }
+            _ => (),
+        }
+        Ok(())
+    })
+}

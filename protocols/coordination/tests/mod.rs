@@ -1,0 +1,5 @@
+//! Integration tests of the `coordination` family. They are a module of `tests/suite`.
+
+mod lease;
+mod published;
+pub mod reference;

@@ -1,0 +1,26 @@
+//! Timeout-based failure detectors (Cachin, Guerraoui and Rodrigues, §2.6).
+
+#![no_std]
+
+extern crate alloc;
+
+mod exclude_on_timeout;
+mod heartbeat;
+mod increasing_timeout;
+mod phi_accrual;
+mod port;
+mod port_spec;
+pub mod property;
+
+pub use exclude_on_timeout::{
+    ExcludeOnTimeout, HeartbeatMessage, PROCESS_DETECTED, PerfectSettings, Period,
+};
+pub use heartbeat::{
+    FixedTimeout, Heartbeat, HeartbeatSettings, Heartbeats, TimeoutPolicy, Timer as HeartbeatTimer,
+};
+pub use increasing_timeout::{IncreasingTimeout, IncreasingTimeoutSettings};
+pub use phi_accrual::{
+    InterArrivalModel, MAX_PHI, MAX_WINDOW_SIZE, PhiAccrual, PhiAccrualSpec,
+    Settings as AccrualSettings,
+};
+pub use port::{Accurate, Detector, DetectorEvent, EventuallyAccurate};

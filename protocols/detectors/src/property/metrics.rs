@@ -1,0 +1,199 @@
+//! Quality-of-service metrics for failure detectors (Chen, Toueg and Aguilera, *On the Quality of Service of Failure
+//! Detectors*, 2002).
+
+use alloc::collections::BTreeMap;
+use alloc::vec;
+
+use kernel::histogram::Histogram;
+use kernel::id::NodeId;
+use kernel::port::Guarantee;
+use kernel::property::{
+    CheckResult, FailurePattern, MeasuredValue, Measurement, Metric, Moment, Observation, Property,
+    RunEnd, Violation,
+};
+use kernel::time::SimTime;
+
+use crate::port::{Detector, DetectorEvent};
+
+/// An observer that measures false suspicions and detection times. Indications of Byzantine and excluded processes are
+/// ignored.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+pub struct DetectorMetrics {
+    failures: FailurePattern,
+    /// For each crashed process, the time of the crash and whether any process has suspected it since.
+    down: BTreeMap<NodeId, (SimTime, bool)>,
+    /// The start time of each current false suspicion, keyed by observer and suspect.
+    false_suspicions: BTreeMap<(NodeId, NodeId), SimTime>,
+    mistakes: BTreeMap<(NodeId, NodeId), u64>,
+    first_detection: Histogram,
+    detection: Histogram,
+    mistake_durations: Histogram,
+}
+
+impl DetectorMetrics {
+    /// The metrics that this observer reports.
+    pub const METRICS: &'static [Metric] = &[
+        Metric::number("mistakes", "suspicions of nodes that were up"),
+        Metric::durations(
+            "mistake_duration",
+            "time from a false suspicion until it is revoked or the node crashes",
+        ),
+        Metric::durations(
+            "detection_time",
+            "time from a crash until a node suspects it, per suspecting node",
+        ),
+        Metric::durations(
+            "first_detection",
+            "time from a crash until the first node suspects it",
+        ),
+    ];
+
+    fn on_crash(&mut self, node: NodeId, moment: Moment) {
+        let before = self.false_suspicions.clone();
+        let has_left = self.failures.is_absent(node);
+        for ((observer, suspect), since) in before {
+            // An observer that already suspects the crashed node has a detection time of zero. The crashed node's own
+            // suspicions end.
+            if suspect == node && !has_left {
+                self.detection.add(moment.at, moment);
+            }
+            if suspect == node || observer == node {
+                self.false_suspicions.remove(&(observer, suspect));
+                self.mistake_durations.add(since, moment);
+            }
+        }
+        // Leaving the group is not a crash, so there is nothing to detect.
+        if !has_left {
+            self.down.insert(node, (moment.at, false));
+        }
+    }
+
+    fn on_suspect(&mut self, observer: NodeId, suspect: NodeId, moment: Moment) {
+        if let Some((since, is_detected)) = self.down.get_mut(&suspect) {
+            self.detection.add(*since, moment);
+            if !*is_detected {
+                self.first_detection.add(*since, moment);
+            }
+            *is_detected = true;
+        } else if !self.failures.is_untrusted(suspect) && !self.failures.is_absent(suspect) {
+            *self.mistakes.entry((observer, suspect)).or_default() += 1;
+            self.false_suspicions.insert((observer, suspect), moment.at);
+        }
+    }
+}
+
+impl<G: Guarantee> Property<Detector<G>> for DetectorMetrics {
+    fn observe(
+        &mut self,
+        moment: Moment,
+        observation: &Observation<'_, Detector<G>>,
+    ) -> Result<(), Violation> {
+        self.failures.observe(moment, observation);
+        match *observation {
+            Observation::Indicated(observer, _) if self.failures.is_untrusted(observer) => (),
+            Observation::Indicated(observer, DetectorEvent::Suspect(suspect)) => {
+                self.on_suspect(observer, *suspect, moment);
+            }
+            Observation::Indicated(observer, DetectorEvent::Restore(suspect)) => {
+                if let Some(since) = self.false_suspicions.remove(&(observer, *suspect)) {
+                    self.mistake_durations.add(since, moment);
+                }
+            }
+            Observation::Crashed(node) => self.on_crash(node, moment),
+            Observation::Recovered(node) => {
+                self.down.remove(&node);
+            }
+            _ => (),
+        }
+        Ok(())
+    }
+
+    fn finish(&mut self, _: &RunEnd) -> CheckResult {
+        CheckResult::Measured(vec![
+            Measurement {
+                name: "mistakes",
+                value: MeasuredValue::CountPerPair(self.mistakes.clone()),
+            },
+            Measurement::durations("mistake_duration", &self.mistake_durations),
+            Measurement::durations("detection_time", &self.detection),
+            Measurement::durations("first_detection", &self.first_detection),
+        ])
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use alloc::vec::Vec;
+
+    use kernel::time::SimDuration;
+
+    use super::*;
+    use crate::port::Accurate;
+
+    #[test]
+    fn suspecting_a_departed_node_is_neither_a_detection_nor_a_mistake() {
+        let [n0, n1] = [0, 1].map(NodeId);
+        let (suspect, restore) = (DetectorEvent::Suspect(n1), DetectorEvent::Restore(n1));
+        let observations: [Observation<'_, Detector<Accurate>>; 6] = [
+            Observation::Absent(n1),
+            Observation::Crashed(n1),
+            Observation::Indicated(n0, &suspect),
+            Observation::Recovered(n1),
+            Observation::Indicated(n0, &restore),
+            Observation::Indicated(n0, &suspect),
+        ];
+        let mut metrics = DetectorMetrics::default();
+        let mistakes = observations.iter().zip(1..).map(|(observation, event)| {
+            let at = SimTime::ZERO;
+            assert_eq!(metrics.observe(Moment { at, event }, observation), Ok(()));
+            metrics.mistakes.len()
+        });
+        assert_eq!(mistakes.collect::<Vec<_>>(), [0, 0, 0, 0, 0, 1]);
+        assert_eq!(metrics.detection.count(), 0);
+    }
+
+    #[test]
+    fn distinguishes_detections_from_false_suspicions() {
+        let mut metrics = DetectorMetrics::default();
+        let mut observe = |ms: u64, observation: Observation<'_, Detector<Accurate>>| {
+            let at = SimTime::ZERO.after(SimDuration::from_millis(ms));
+            assert_eq!(
+                metrics.observe(Moment { at, event: ms }, &observation),
+                Ok(())
+            );
+        };
+        let [n0, n1, n2] = [0, 1, 2].map(NodeId);
+        observe(10, Observation::Indicated(n0, &DetectorEvent::Suspect(n2)));
+        observe(14, Observation::Indicated(n0, &DetectorEvent::Restore(n2)));
+        observe(20, Observation::Indicated(n1, &DetectorEvent::Suspect(n2)));
+        observe(30, Observation::Crashed(n2));
+        observe(37, Observation::Indicated(n0, &DetectorEvent::Suspect(n2)));
+        assert_eq!(
+            metrics.mistakes,
+            BTreeMap::from([((n0, n2), 1), ((n1, n2), 1)])
+        );
+        let ms = |times: &Histogram| {
+            let ends = [times.min(), times.max()];
+            ends.map(|time| time.map(|time| time.as_nanos() / 1_000_000))
+        };
+        assert_eq!(ms(&metrics.mistake_durations), [Some(4), Some(10)]);
+        assert_eq!(ms(&metrics.detection), [Some(0), Some(7)]);
+        assert_eq!(ms(&metrics.first_detection), [Some(7), Some(7)]);
+    }
+
+    #[test]
+    fn suspecting_a_restarted_node_is_a_mistake() {
+        let suspect = DetectorEvent::Suspect(NodeId(1));
+        let observations: [Observation<'_, Detector<Accurate>>; 3] = [
+            Observation::Crashed(NodeId(1)),
+            Observation::Recovered(NodeId(1)),
+            Observation::Indicated(NodeId(0), &suspect),
+        ];
+        let mut metrics = DetectorMetrics::default();
+        for (observation, event) in observations.iter().zip(1..) {
+            let at = SimTime::ZERO;
+            assert_eq!(metrics.observe(Moment { at, event }, observation), Ok(()));
+        }
+        assert_eq!((metrics.mistakes.len(), metrics.detection.count()), (1, 0));
+    }
+}

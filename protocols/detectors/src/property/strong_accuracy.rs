@@ -1,0 +1,53 @@
+//! The strong accuracy property of failure detectors.
+
+use alloc::format;
+
+use kernel::port::Guarantee;
+use kernel::property::{
+    CheckResult, FailurePattern, Moment, Observation, Property, RunEnd, Violation,
+};
+
+use crate::port::{Detector, DetectorEvent};
+
+/// Checker for strong accuracy (PFD2): no process is suspected before it crashes.
+///
+/// It is not a violation to suspect a process that has crashed and recovered, is Byzantine, or is not a member.
+/// Suspicions raised by Byzantine and excluded processes are ignored.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+pub struct StrongAccuracy {
+    failures: FailurePattern,
+    suspicions: u64,
+}
+
+impl<G: Guarantee> Property<Detector<G>> for StrongAccuracy {
+    fn observe(
+        &mut self,
+        moment: Moment,
+        observation: &Observation<'_, Detector<G>>,
+    ) -> Result<(), Violation> {
+        self.failures.observe(moment, observation);
+        if let Observation::Indicated(observer, DetectorEvent::Suspect(suspect)) = *observation
+            && !self.failures.is_untrusted(observer)
+            && !self.failures.is_absent(*suspect)
+        {
+            // A process that has recovered still counts as having crashed.
+            if self.failures.is_up_and_honest(*suspect) && !self.failures.has_crashed(*suspect) {
+                let (observer_id, suspect_id) = (observer.0, suspect.0);
+                let message = format!(
+                    "node {observer_id} suspected node {suspect_id}, which had not crashed"
+                );
+                return Err(Violation::new(moment, &[observer], message));
+            }
+            self.suspicions += 1;
+        }
+        Ok(())
+    }
+
+    fn finish(&mut self, _: &RunEnd) -> CheckResult {
+        CheckResult::Held(match self.suspicions {
+            0 => "no node was suspected".into(),
+            1 => "1 suspicion, of a process that had crashed".into(),
+            suspicions => format!("{suspicions} suspicions, of processes that had crashed"),
+        })
+    }
+}

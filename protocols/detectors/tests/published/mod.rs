@@ -1,0 +1,3 @@
+//! Comparisons with published results.
+
+mod phi;

@@ -1,0 +1,487 @@
+//! Anti-entropy, a simple epidemic. In every round, each process contacts a random peer and resolves the differences
+//! between their databases.
+//!
+//! Source: Demers et al. 1987, §1.3. Uses fair-loss links. Implements probabilistic multicast (PB1 to PB3).
+//!
+//! Cost: one contact per round for each process that has an update. In pull mode, processes without updates make
+//! contacts too. With full-state exchange, each contact transfers the whole database. With digests, each contact
+//! transfers one digest and only the missing updates, so pull sends n−1 copies of an update. Push sends a few more,
+//! because two peers may send the same update in one round.
+//!
+//! An update reaches all processes in about log₂ n + ln n rounds with push, log₂ n + log₂ ln n with pull, and log₃ n +
+//! log₂ ln n with push-pull.
+//!
+//! Model: rounds on accurate clocks, with message delays below a third of a round. Loss and crashes slow down
+//! convergence.
+//!
+//! By default the protocol never stops, so every update eventually reaches every process. If `max_idle_rounds` is set,
+//! an update may miss some processes.
+//!
+//! Limitations: a process keeps every update, because it needs the full database for comparisons. There are no
+//! death certificates, so a deleted update would be resurrected.
+
+use alloc::vec::Vec;
+
+use base::MAX_COUNT;
+use base::peer_sampling::random_peer;
+use kernel::prelude::*;
+use kernel::text::Text;
+use macros::payload;
+use multicast::{Multicast, MulticastPort, Probabilistic};
+
+use super::data::Data;
+use super::rounds::{ContactMode, RoundSettings, RoundTimer, Rounds};
+
+/// The data that processes exchange to find differences.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
+pub enum ExchangeMode {
+    /// A digest of update IDs, followed by the missing updates.
+    Digest,
+    /// The whole database.
+    State,
+}
+
+/// Anti-entropy settings.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
+pub struct AntiEntropySettings {
+    /// Direction of an exchange: the initiator sends, the peer sends, or both do.
+    #[setting(default = Push, vary = [Pull, PushPull], forfeits = &["quiescent"])]
+    pub contact: ContactMode,
+    /// Data exchanged: digests followed by the missing updates, or the full state.
+    #[setting(default = Digest, vary = [State])]
+    pub exchange: ExchangeMode,
+    /// Number of rounds without new updates after which a node stops initiating contacts. Default: unlimited.
+    #[setting(range = 1..=MAX_COUNT)]
+    pub max_idle_rounds: Option<u32>,
+}
+
+/// A wire message of anti-entropy.
+#[payload]
+pub enum AntiEntropyMessage<P> {
+    /// An update.
+    Data(Data<P>),
+    /// The sorted IDs of the sender's updates. With full-state exchange, the list is empty and requests the whole
+    /// database.
+    #[display("Digest{{{}}}", _0.len())]
+    Digest(Vec<MsgId>),
+    /// A request for the updates with these IDs.
+    #[display("Request{{{}}}", _0.len())]
+    Request(Vec<MsgId>),
+}
+
+/// An update and the round in which it was received.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+struct StoredUpdate<P> {
+    data: Data<P>,
+    received_round: u64,
+}
+
+/// The anti-entropy layer of one process.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct AntiEntropy<P> {
+    rounds: Rounds,
+    settings: AntiEntropySettings,
+    ids: MsgIdGenerator,
+    /// The first round in which this process initiates no contact, unless a new update arrives.
+    active_until: u64,
+    /// All updates, sorted by ID.
+    database: Vec<StoredUpdate<P>>,
+}
+
+impl<P> AntiEntropy<P> {
+    /// Creates the layer with an empty database.
+    #[must_use]
+    pub const fn new(settings: AntiEntropySettings, rounds: Rounds) -> Self {
+        AntiEntropy {
+            rounds,
+            settings,
+            ids: MsgIdGenerator::new(),
+            active_until: 0,
+            database: Vec::new(),
+        }
+    }
+
+    /// Adds an update to the initial database. The update is not delivered.
+    #[must_use]
+    pub fn with_initial_update(mut self, data: Data<P>) -> Self {
+        if let Err(index) = self.find_update(data.id) {
+            self.database.insert(
+                index,
+                StoredUpdate {
+                    data,
+                    received_round: 0,
+                },
+            );
+        }
+        self
+    }
+
+    fn find_update(&self, id: MsgId) -> Result<usize, usize> {
+        self.database
+            .binary_search_by_key(&id, |stored| stored.data.id)
+    }
+}
+
+impl<P: Payload> Protocol for AntiEntropy<P> {
+    type Offers = MulticastPort<P, Probabilistic>;
+    type Needs = Link<AntiEntropyMessage<P>, FairLoss>;
+    type Timer = RoundTimer;
+    type Disk = ();
+
+    fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
+        match event {
+            Event::Boot(boot) => {
+                self.ids.boot(boot.incarnation);
+                self.reset_idle_limit(fx);
+            }
+            Event::Request(Multicast(payload)) => {
+                let id = self.ids.next(fx.me());
+                self.on_update(Data { id, payload }, fx);
+            }
+            Event::Indication(Arrival { from, msg }) => match msg {
+                AntiEntropyMessage::Data(data) => self.on_update(data, fx),
+                AntiEntropyMessage::Digest(peer_digest) => self.on_digest(from, &peer_digest, fx),
+                AntiEntropyMessage::Request(requested_ids) => {
+                    self.send_updates(from, fx, |id| requested_ids.binary_search(&id).is_ok());
+                }
+            },
+            Event::Timer(RoundTimer::Round) => {
+                self.rounds.start_round();
+                self.schedule_round(fx);
+                if self.is_active(fx) && self.rounds.schedule_contact(fx) {
+                    self.contact_peer(fx);
+                }
+            }
+            Event::Timer(RoundTimer::Contact) => self.contact_peer(fx),
+        }
+    }
+}
+
+impl<P: Payload> AntiEntropy<P> {
+    /// Returns whether this process should initiate contacts. In pull mode, a process makes contacts even if its
+    /// database is empty, because a peer may have updates.
+    fn is_active(&self, fx: &mut impl Effects<Self>) -> bool {
+        let within_idle_limit = self.settings.max_idle_rounds.is_none()
+            || self.rounds.current_round(fx) < self.active_until;
+        within_idle_limit && (self.settings.contact.pulls() || !self.database.is_empty())
+    }
+
+    fn schedule_round(&mut self, fx: &mut impl Effects<Self>) {
+        if self.is_active(fx) {
+            self.rounds.schedule_next(fx);
+        }
+    }
+
+    /// Restarts the count of idle rounds, beginning with the next round.
+    fn reset_idle_limit(&mut self, fx: &mut impl Effects<Self>) {
+        let max_idle_rounds = u64::from(self.settings.max_idle_rounds.unwrap_or(0));
+        self.active_until = self.rounds.current_round(fx) + 1 + max_idle_rounds;
+        self.schedule_round(fx);
+    }
+
+    fn contact_peer(&mut self, fx: &mut impl Effects<Self>) {
+        let current_round = self.rounds.current_round(fx);
+        let AntiEntropySettings {
+            contact, exchange, ..
+        } = self.settings;
+        let has_updates = self
+            .database
+            .iter()
+            .any(|stored| self.rounds.is_visible(stored.received_round, current_round));
+        if !contact.pulls() && !has_updates {
+            return;
+        }
+        let Some(peer) = random_peer(fx) else { return };
+        match exchange {
+            ExchangeMode::Digest => {
+                let ids = self.digest(current_round);
+                fx.send(peer, AntiEntropyMessage::Digest(ids));
+            }
+            ExchangeMode::State => {
+                if contact.pushes() {
+                    self.send_updates(peer, fx, |_| true);
+                }
+                if contact.pulls() {
+                    fx.send(peer, AntiEntropyMessage::Digest(Vec::new()));
+                }
+            }
+        }
+    }
+
+    /// Returns the IDs of the updates that are visible in `current_round`.
+    fn digest(&self, current_round: u64) -> Vec<MsgId> {
+        let stored = self.database.iter();
+        let stored =
+            stored.filter(|stored| self.rounds.is_visible(stored.received_round, current_round));
+        stored.map(|stored| stored.data.id).collect()
+    }
+
+    fn send_updates(
+        &self,
+        to: NodeId,
+        fx: &mut impl Effects<Self>,
+        should_send: impl Fn(MsgId) -> bool,
+    ) {
+        let current_round = self.rounds.current_round(fx);
+        for StoredUpdate {
+            data,
+            received_round,
+        } in &self.database
+        {
+            if self.rounds.is_visible(*received_round, current_round) && should_send(data.id) {
+                fx.send(to, AntiEntropyMessage::Data(data.clone()));
+            }
+        }
+    }
+
+    fn on_digest(&mut self, from: NodeId, peer_digest: &[MsgId], fx: &mut impl Effects<Self>) {
+        let AntiEntropySettings {
+            contact, exchange, ..
+        } = self.settings;
+        if contact.pulls() {
+            self.send_updates(from, fx, |id| peer_digest.binary_search(&id).is_err());
+        }
+        if contact.pushes() && exchange == ExchangeMode::Digest {
+            let missing = peer_digest
+                .iter()
+                .filter(|id| self.find_update(**id).is_err());
+            let missing: Vec<MsgId> = missing.copied().collect();
+            if !missing.is_empty() {
+                fx.send(from, AntiEntropyMessage::Request(missing));
+            }
+        }
+    }
+
+    fn on_update(&mut self, data: Data<P>, fx: &mut impl Effects<Self>) {
+        let Err(index) = self.find_update(data.id) else {
+            return;
+        };
+        fx.indicate(data.deliver());
+        let received_round = self.rounds.current_round(fx);
+        self.database.insert(
+            index,
+            StoredUpdate {
+                data,
+                received_round,
+            },
+        );
+        self.reset_idle_limit(fx);
+    }
+}
+
+/// The settings of `AntiEntropy`.
+#[derive(Clone, Copy, Debug, macros::Settings)]
+pub struct AntiEntropySpec {
+    #[setting(flatten)]
+    settings: AntiEntropySettings,
+    #[setting(flatten)]
+    rounds: RoundSettings,
+}
+
+impl ProtocolSpec for AntiEntropySpec {
+    const INFO: ProtocolInfo = ProtocolInfo {
+        name: "AntiEntropy",
+        description: "epidemic gossip that reconciles state with a random peer each round",
+        messages: MessageComplexity::Approximate(
+            "n-1 per update when pulling, plus digests in every round",
+        ),
+        source: "Demers et al. 1987",
+        layers: &["AntiEntropy"],
+        ..ProtocolInfo::DEFAULT
+    };
+    type Port = MulticastPort<Text, Probabilistic>;
+    type Message = AntiEntropyMessage<Text>;
+    type Links = FairLoss;
+
+    fn instrumentation(&self) -> Instrumentation {
+        Instrumentation {
+            round_duration: Some(self.rounds.period),
+            ..Instrumentation::default()
+        }
+    }
+
+    fn layers(self, _: NodeId) -> impl Layers<Self> {
+        AntiEntropy::new(self.settings, self.rounds.rounds())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::rounds::RoundModel;
+    use super::*;
+    use alloc::vec;
+    use kernel::env::ChoiceSource;
+    use kernel::random::{DrawKey, Purpose};
+    use kernel::test_harness::TestHarness;
+
+    const SECOND: SimDuration = SimDuration::from_secs(1);
+
+    fn id(origin: u32) -> MsgId {
+        MsgId::new(NodeId(origin), 0)
+    }
+
+    fn data(origin: u32) -> Data<u8> {
+        Data {
+            id: id(origin),
+            payload: 7,
+        }
+    }
+
+    /// Returns a harness for a process that is in its first round and has updates from processes 1 and 2.
+    fn setup(
+        contact: ContactMode,
+        exchange: ExchangeMode,
+        max_idle_rounds: Option<u32>,
+    ) -> TestHarness<AntiEntropy<u8>> {
+        let settings = AntiEntropySettings {
+            contact,
+            exchange,
+            max_idle_rounds,
+        };
+        let layer = AntiEntropy::new(settings, Rounds::new(SECOND, RoundModel::Snapshot));
+        let mut harness = TestHarness::new(
+            layer
+                .with_initial_update(data(2))
+                .with_initial_update(data(1)),
+        );
+        harness
+            .as_node(NodeId(0), 9)
+            .boot()
+            .advance(SECOND)
+            .effects();
+        harness
+    }
+
+    fn sent_messages(
+        harness: &mut TestHarness<AntiEntropy<u8>>,
+    ) -> Vec<(u32, AntiEntropyMessage<u8>)> {
+        let sent = |effect| match effect {
+            Effect::Request(Transmit {
+                to: Group::One(to),
+                msg,
+            }) => Some((to.0, msg)),
+            _ => None,
+        };
+        harness.effects().into_iter().filter_map(sent).collect()
+    }
+
+    fn run_round(harness: &mut TestHarness<AntiEntropy<u8>>) -> Vec<(u32, AntiEntropyMessage<u8>)> {
+        sent_messages(harness.choices(&[3]).timer(RoundTimer::Round))
+    }
+
+    fn receive(
+        harness: &mut TestHarness<AntiEntropy<u8>>,
+        msg: AntiEntropyMessage<u8>,
+    ) -> Vec<(u32, AntiEntropyMessage<u8>)> {
+        let from = NodeId(5);
+        sent_messages(harness.indication(Arrival { from, msg }))
+    }
+
+    #[test]
+    fn exchanges_full_state_by_push_and_pull() {
+        use AntiEntropyMessage::{Data, Digest};
+        let both_updates = |to| vec![(to, Data(data(1))), (to, Data(data(2)))];
+        let mut push = setup(ContactMode::Push, ExchangeMode::State, None);
+        assert_eq!(run_round(&mut push), both_updates(4));
+        let mut pull = setup(ContactMode::Pull, ExchangeMode::State, None);
+        assert_eq!(run_round(&mut pull), [(4, Digest(vec![]))]);
+        assert_eq!(receive(&mut pull, Digest(vec![])), both_updates(5));
+    }
+
+    #[test]
+    fn digests_resolve_differences_in_both_directions() {
+        use AntiEntropyMessage::{Data, Digest, Request};
+        let mut harness = setup(ContactMode::PushPull, ExchangeMode::Digest, None);
+        assert_eq!(run_round(&mut harness), [(4, Digest(vec![id(1), id(2)]))]);
+        let responses = receive(&mut harness, Digest(vec![id(2), id(3)]));
+        assert_eq!(responses, [(5, Data(data(1))), (5, Request(vec![id(3)]))]);
+        let updates = receive(&mut harness, Request(vec![id(2), id(8)]));
+        assert_eq!(updates, [(5, Data(data(2)))], "unknown IDs are ignored");
+    }
+
+    /// In the `Snapshot` model, an update received in one round is shared from the next round on.
+    #[test]
+    fn new_update_is_visible_from_next_round() {
+        let mut harness = setup(ContactMode::Pull, ExchangeMode::Digest, None);
+        assert_eq!(receive(&mut harness, AntiEntropyMessage::Data(data(3))), []);
+        let peer_digest = AntiEntropyMessage::Digest(vec![id(1), id(2)]);
+        assert_eq!(receive(&mut harness, peer_digest.clone()), []);
+        harness.advance(SECOND);
+        assert_eq!(
+            receive(&mut harness, peer_digest),
+            [(5, AntiEntropyMessage::Data(data(3)))]
+        );
+    }
+
+    /// In the asynchronous model, the intervals between contacts are exponential, so a fraction 1/e of them exceeds the
+    /// mean. New updates are shared immediately, and the idle limit counts contacts.
+    #[test]
+    fn asynchronous_contacts_form_poisson_process() {
+        let settings = AntiEntropySettings {
+            contact: ContactMode::Push,
+            exchange: ExchangeMode::State,
+            max_idle_rounds: Some(20_000),
+        };
+        let rounds = Rounds::new(SECOND, RoundModel::Asynchronous);
+        let mut harness =
+            TestHarness::new(AntiEntropy::new(settings, rounds).with_initial_update(data(1)));
+        harness.as_node(NodeId(0), 9).env().choices = ChoiceSource::Keyed {
+            key: DrawKey::new(1, Purpose::Choice),
+            choice_count: 0,
+        };
+        let (mut intervals, mut contacts) = (Vec::new(), 0);
+        let mut effects = harness.boot().effects();
+        while let Some(interval) = effects.iter().find_map(|effect| match effect {
+            Effect::Arm(RoundTimer::Round, interval) => Some(*interval),
+            _ => None,
+        }) {
+            intervals.push(interval);
+            effects = harness.advance(interval).timer(RoundTimer::Round).effects();
+            let is_send = |effect: &&Effect<_>| matches!(effect, Effect::Request(_));
+            contacts += effects.iter().filter(is_send).count();
+        }
+        assert_eq!((intervals.len(), contacts), (20_001, 20_000));
+        let count = intervals.len() as f64;
+        let seconds = |interval: &SimDuration| interval.as_nanos() as f64 / 1e9;
+        let mean = intervals.iter().map(seconds).sum::<f64>() / count;
+        let long_fraction = intervals
+            .iter()
+            .filter(|interval| **interval > SECOND)
+            .count() as f64
+            / count;
+        // The tolerances are five standard deviations.
+        assert!((mean - 1.0).abs() < 0.035, "mean interval: {mean}");
+        assert!(
+            (long_fraction - 0.3679).abs() < 0.017,
+            "fraction of intervals above the mean: {long_fraction}"
+        );
+        // A new update is shared at the next contact, without waiting for a full round.
+        let msg = AntiEntropyMessage::Data(data(3));
+        let from = NodeId(5);
+        harness.indication(Arrival { from, msg }).effects();
+        assert_eq!(sent_messages(harness.timer(RoundTimer::Round)).len(), 2);
+    }
+
+    #[test]
+    fn new_update_resets_idle_limit() {
+        let mut harness = setup(ContactMode::Push, ExchangeMode::State, Some(2));
+        let mut makes_contact = |has_new_update: bool| {
+            if has_new_update {
+                receive(&mut harness, AntiEntropyMessage::Data(data(3)));
+            }
+            let contacts = !run_round(&mut harness).is_empty();
+            harness.advance(SECOND);
+            contacts
+        };
+        assert_eq!(
+            [false; 4].map(&mut makes_contact),
+            [true, true, false, false]
+        );
+        // The process makes contacts in two more rounds. It also makes one in the current round, because the test
+        // fires the timer.
+        assert_eq!(
+            [true, false, false, false].map(makes_contact),
+            [true, true, true, false]
+        );
+    }
+}

@@ -1,0 +1,4 @@
+//! Comparisons with published results.
+
+mod gossip;
+mod swim;

@@ -1,0 +1,83 @@
+//! `PartitionedLog`: a Kafka-style log with one broker and consumer groups.
+
+use base::MAX_COUNT;
+use kernel::prelude::*;
+use kernel::property::Metric;
+use kernel::property::MetricUnit;
+
+use super::log_settings::LogSettings;
+use super::{Broker, LogConsumer, Message};
+use crate::common::{BROKER, fit_consumers, roles};
+use crate::{Messaging, MessagingCluster, Producer};
+
+/// The settings of `PartitionedLog`.
+#[derive(Clone, Debug, macros::Settings)]
+#[settings(validate = Self::validate)]
+#[marks(..LogSettings::MARKS)]
+pub struct PartitionedLogSettings {
+    /// Number of consumers, starting at node 1. Node 0 is the broker, and the remaining nodes are producers.
+    #[setting(default = 1, range = 1..=MAX_COUNT, map = fit_consumers(consumers, reader))]
+    consumers: u32,
+    #[setting(flatten)]
+    log: LogSettings,
+}
+
+impl ProtocolSpec for PartitionedLogSettings {
+    const INFO: ProtocolInfo = ProtocolInfo {
+        name: "PartitionedLog",
+        description: "Kafka-style partitioned log with consumer groups",
+        messages: MessageComplexity::Approximate("6 per record"),
+        source: "Kreps, Narkhede, Rao 2011",
+        layers: &["Producer, Broker or Member"],
+        fault_model: FaultModel::CrashRecovery,
+        warning_marks: &["poll_overdue", "offset_reset_to_latest", "offset_missing"],
+        gauges: &[
+            Metric::gauge("lag", "consumer lag: records that a group has not read"),
+            Metric::gauge(
+                "log_bytes",
+                "size of the log in bytes, if `retention` or `disk` limits it",
+            )
+            .with_unit(MetricUnit::Size),
+        ],
+        template: Template {
+            parameters: "commit: WithResult, in_flight: 1, session: \"3s\"",
+            deadline: "10s",
+        },
+        ..ProtocolInfo::DEFAULT
+    };
+    type Port = MessagingCluster<Messaging>;
+    type Message = Message;
+    type Links = FairLoss;
+
+    fn check(&self, operation: &dyn Reader, request: &Req<Self::Port>) {
+        self.log.check(operation, request);
+    }
+
+    fn fault_assumptions(&self, _: u32) -> FaultAssumptions {
+        FaultTolerance::ALL_RESTART.into()
+    }
+
+    /// Returns whether `node` is a producer.
+    fn roles(&self) -> Roles {
+        roles(self.consumers)
+    }
+
+    fn layers(self, node: NodeId) -> impl Layers<Self> {
+        let layers = if self.roles().accepts_requests(node) {
+            Either::Left(Producer::new(self.log.producer()))
+        } else if node == BROKER {
+            Either::Right(Either::Left(Broker::new(self.log.broker(None, NodeId(1)))))
+        } else {
+            Either::Right(Either::Right(LogConsumer::new(
+                self.log.consumer(NodeId(1)),
+            )))
+        };
+        layers.offering()
+    }
+}
+
+impl PartitionedLogSettings {
+    fn validate(&self, reader: &dyn Reader) {
+        self.log.validate(self.consumers, reader);
+    }
+}

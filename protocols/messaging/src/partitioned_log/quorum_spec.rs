@@ -1,0 +1,111 @@
+//! `QuorumLog`: a partitioned log with one Raft group per partition.
+
+use base::MAX_COUNT;
+use base::link::IdentityLink;
+use consensus::raft::{Message as LogMessage, Raft, Settings as RaftSettings};
+use kernel::prelude::*;
+
+use super::in_sync::Message;
+use super::log_settings::LogSettings;
+use super::per_partition::preferred_leaders;
+use super::{Partitioned, PartitionedLogSettings, PerPartition, QuorumBroker, QuorumCommand};
+use crate::{Messaging, MessagingCluster};
+
+/// The settings of `QuorumLog`.
+#[derive(Clone, Debug, macros::Settings)]
+#[settings(validate = Self::validate)]
+#[marks(
+    ..RaftSettings::MARKS,
+    ..LogSettings::MARKS,
+)]
+pub struct QuorumLogSettings {
+    /// Number of brokers, starting at node 0.
+    #[setting(default = 3, range = 1..=MAX_COUNT)]
+    brokers: u32,
+    /// Number of consumers, after the brokers; the remaining nodes are producers.
+    #[setting(default = 1, range = 1..=MAX_COUNT)]
+    consumers: u32,
+    #[setting(value = LogSettings::read_with(reader, true))]
+    log: LogSettings,
+    /// Raft settings of the brokers.
+    raft: RaftSettings,
+}
+
+impl ProtocolSpec for QuorumLogSettings {
+    const INFO: ProtocolInfo = ProtocolInfo {
+        name: "QuorumLog",
+        description: "partitioned log replicated with Raft (Redpanda)",
+        messages: MessageComplexity::Approximate("6 per record, plus 2*(brokers-1) per write"),
+        source: "Ongaro 2014; Redpanda",
+        layers: &["Client or Broker", "Raft beside", "IdentityLink"],
+        fault_model: FaultModel::CrashRecovery,
+        warning_marks: &["poll_overdue", "offset_reset_to_latest", "offset_missing"],
+        gauges: PartitionedLogSettings::INFO.gauges,
+        template: Template {
+            parameters: "commit: WithResult, in_flight: 1, session: \"3s\"",
+            ..Template::LONG_DEADLINE
+        },
+        ..ProtocolInfo::DEFAULT
+    };
+    type Port = MessagingCluster<Messaging>;
+    type Message = Partitioned<Either<LogMessage<QuorumCommand>, Message>>;
+    type Links = FairLoss;
+
+    fn check(&self, operation: &dyn Reader, request: &Req<Self::Port>) {
+        self.log.check(operation, request);
+    }
+
+    fn fault_assumptions(&self, _: u32) -> FaultAssumptions {
+        FaultTolerance {
+            faultable_nodes: (0, self.brokers - 1),
+            ..FaultTolerance::majority(self.brokers)
+        }
+        .into()
+    }
+
+    /// Returns whether `node` is a producer.
+    fn roles(&self) -> Roles {
+        Roles::new("producer")
+            .with("broker", 0..self.brokers)
+            .with("consumer", self.brokers..self.brokers + self.consumers)
+    }
+
+    fn layers(self, node: NodeId) -> impl Layers<Self> {
+        let first_consumer = NodeId(self.brokers);
+        let layers = if self.roles().accepts_requests(node) {
+            Either::Left(self.log.routed_producer(true, self.brokers))
+        } else if node.0 < self.brokers {
+            let settings = RaftSettings {
+                members: Some(self.brokers),
+                ..self.raft
+            };
+            let replica = |partition| {
+                let is_preferred =
+                    preferred_leaders(partition, self.brokers).next() == Some(node.0);
+                let raft = Raft::new(settings).campaign_at_start(is_preferred);
+                QuorumBroker::new(self.log.broker(Some(partition), first_consumer))
+                    .over(raft.beside(IdentityLink::new()))
+            };
+            Either::Right(Either::Left(PerPartition::new(
+                self.log.partitions,
+                replica,
+            )))
+        } else {
+            Either::Right(Either::Right(
+                self.log.routed_consumer(first_consumer, self.brokers),
+            ))
+        };
+        layers.offering()
+    }
+}
+
+impl QuorumLogSettings {
+    fn validate(&mut self, reader: &dyn Reader) {
+        let brokers = u64::from(self.brokers);
+        let total = brokers + u64::from(self.consumers);
+        if !reader.has_nodes("brokers", brokers) || !reader.has_nodes("consumers", total) {
+            (self.brokers, self.consumers) = (1, 1);
+        }
+        self.log.validate(self.consumers, reader);
+    }
+}

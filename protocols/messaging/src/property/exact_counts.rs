@@ -1,0 +1,171 @@
+//! The `exact_counts` property.
+
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::format;
+
+use kernel::id::NodeId;
+use kernel::property::{
+    CheckResult, Exempt, Moment, ObligationStatus, Obligations, Observation, Property, RunEnd,
+    Violation,
+};
+use kernel::text::Text;
+
+use super::repeat_tracker::RepeatTracker;
+use crate::port::{MessageEvent, Messaging, MessagingRequest};
+use crate::{MAX_QUEUES, MessageId};
+
+/// Checks that a stream processor that counts records by key eventually counts each record exactly once.
+///
+/// For each consumer group, the count of a key is the sum of the counts that the nodes report. The sum is exact if it
+/// is at least the number of accepted records and at most the number of published records. An inexact count must become
+/// exact within the time limit, which restarts with each accepted record of that key. A takeover
+/// (`MessageEvent::TookOver`) discards all earlier counts of its partition.
+///
+/// The property is not exercised if no node reports a count.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+pub struct ExactCounts {
+    repeat_tracker: RepeatTracker,
+    /// The key of each producer's latest publish request.
+    requested_keys: BTreeMap<NodeId, Text>,
+    /// The key of each message that has been published but not accepted.
+    published: BTreeMap<MessageId, Text>,
+    keys: BTreeMap<Text, Counts>,
+    /// The consumer groups, each of which counts the entire log. Empty if there is only one group.
+    groups: BTreeSet<u8>,
+    /// The keys and groups whose counts are currently inexact.
+    inexact: Obligations<(Text, u8)>,
+    has_counts: bool,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+struct Counts {
+    accepted: u64,
+    /// The number of records that were published but not accepted. The log may contain even the rejected ones, because
+    /// the broker can reject one transmission of a record and store another.
+    unconfirmed: u64,
+    /// The latest count of each consumer group, partition and node.
+    counted: BTreeMap<(u8, Option<u32>, NodeId), u64>,
+}
+
+impl Counts {
+    fn sum(&self, group: u8) -> u64 {
+        let of_group = self.counted.iter().filter(|((of, ..), _)| *of == group);
+        of_group.map(|(_, count)| count).sum()
+    }
+
+    fn are_exact(&self, group: u8) -> bool {
+        (self.accepted..=self.accepted + self.unconfirmed).contains(&self.sum(group))
+    }
+}
+
+impl ExactCounts {
+    /// Adds or discharges the obligations for `key` after one of its counts changed at `node`.
+    fn update_obligations(&mut self, key: &Text, node: NodeId, moment: Moment) {
+        let default_group = self.groups.is_empty().then_some(0);
+        for group in self.groups.iter().copied().chain(default_group) {
+            let (counts, name) = (self.keys.get(key), (key.clone(), group));
+            if counts.is_none_or(|counts| counts.are_exact(group)) {
+                self.inexact.discharge(&name, moment);
+            } else {
+                self.inexact.add(name, moment, node, ());
+            }
+        }
+    }
+
+    fn on_accepted(&mut self, id: MessageId, node: NodeId, moment: Moment) {
+        if let Some(key) = self.published.remove(&id) {
+            let counts = self.keys.entry(key.clone()).or_default();
+            (counts.unconfirmed, counts.accepted) = (counts.unconfirmed - 1, counts.accepted + 1);
+            // Each accepted record restarts the deadline of its key.
+            self.inexact.retain(|(inexact, _), _| *inexact != key);
+            self.update_obligations(&key, node, moment);
+        }
+    }
+}
+
+impl Property<Messaging> for ExactCounts {
+    fn observe(
+        &mut self,
+        moment: Moment,
+        observation: &Observation<'_, Messaging>,
+    ) -> Result<(), Violation> {
+        self.repeat_tracker.observe(moment, observation);
+        self.inexact.observe(moment, observation, Exempt::Untrusted);
+        match *observation {
+            Observation::Requested(
+                node,
+                MessagingRequest::Publish(publish) | MessagingRequest::Change(publish),
+            ) => {
+                self.requested_keys.insert(node, publish.key.clone());
+            }
+            Observation::Indicated(node, _) if self.repeat_tracker.is_untrusted(node) => (),
+            Observation::Indicated(node, event) => match event {
+                MessageEvent::Published(id) => {
+                    if let Some(key) = self.requested_keys.remove(&node) {
+                        self.keys.entry(key.clone()).or_default().unconfirmed += 1;
+                        self.update_obligations(&key, node, moment);
+                        self.published.insert(*id, key);
+                    }
+                }
+                MessageEvent::Accepted(id) => self.on_accepted(*id, node, moment),
+                MessageEvent::Counted { partition, .. }
+                | MessageEvent::TookOver { partition, .. }
+                    if self.repeat_tracker.is_replaced(node, *partition) => {}
+                MessageEvent::Counted {
+                    key,
+                    count,
+                    group,
+                    partition,
+                } => {
+                    self.has_counts = true;
+                    let counts = self.keys.entry(key.clone()).or_default();
+                    counts.counted.insert((*group, *partition, node), *count);
+                    self.update_obligations(key, node, moment);
+                }
+                MessageEvent::Routed { queues, .. } => {
+                    let groups = queues.iter().filter_map(|it| it.checked_sub(MAX_QUEUES));
+                    self.groups.extend(groups.filter(|group| *group > 0));
+                }
+                MessageEvent::TookOver { partition, .. } => {
+                    for counts in self.keys.values_mut() {
+                        counts.counted.retain(|(_, of, _), _| of != partition);
+                    }
+                    for key in self.keys.keys().cloned().collect::<alloc::vec::Vec<_>>() {
+                        self.update_obligations(&key, node, moment);
+                    }
+                }
+                _ => (),
+            },
+            _ => (),
+        }
+        Ok(())
+    }
+
+    fn finish(&mut self, end: &RunEnd) -> CheckResult {
+        if !self.has_counts {
+            return CheckResult::NotExercised;
+        }
+        let counts = self
+            .keys
+            .values()
+            .flat_map(|counts| counts.counted.values());
+        let held = CheckResult::held(counts.sum(), "record");
+        self.inexact
+            .finish(end, "key", held, |(key, group), _, status| {
+                let (sum, accepted) = self
+                    .keys
+                    .get(key)
+                    .map_or((0, 0), |counts| (counts.sum(*group), counts.accepted));
+                let subject = match group {
+                    0 => format!("of {key}"),
+                    group => format!("of {key} for group {group}"),
+                };
+                match status {
+                    ObligationStatus::Late(at) => {
+                        format!("the count {subject} was correct only at {at}ms")
+                    }
+                    _ => format!("the count {subject} is {sum}, and there were {accepted} records"),
+                }
+            })
+    }
+}

@@ -1,0 +1,76 @@
+//! The `key_order` property.
+
+use alloc::collections::BTreeMap;
+use alloc::format;
+
+use base::seen::SeenSet;
+use kernel::id::NodeId;
+use kernel::property::{
+    CheckResult, FailurePattern, Ignored, Moment, Observation, Property, RunEnd, Violation,
+};
+use kernel::text::Text;
+
+use crate::port::{MessageEvent, Messaging};
+use crate::{MessageId, ProducerId};
+
+/// Checks that messages with the same producer and key are processed in the order in which they were published.
+///
+/// The order spans all incarnations of a producer, and applies to each queue or consumer group separately. Only the
+/// first processing of a message counts, so a duplicate is never out of order.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+pub struct KeyOrder {
+    failures: FailurePattern,
+    /// The moment at which each message was published.
+    published: BTreeMap<MessageId, Ignored<Moment>>,
+    processed: SeenSet<ProducerId>,
+    /// The last processed message for each producer, queue and key. Message IDs increase across incarnations.
+    last: BTreeMap<(NodeId, u8, Text), (MessageId, Ignored<Moment>)>,
+    count: u64,
+}
+
+impl Property<Messaging> for KeyOrder {
+    fn observe(
+        &mut self,
+        moment: Moment,
+        observation: &Observation<'_, Messaging>,
+    ) -> Result<(), Violation> {
+        self.failures.observe(moment, observation);
+        let (node, id, key) = match observation {
+            Observation::Indicated(
+                node,
+                MessageEvent::Processed { id, key, .. } | MessageEvent::Read { id, key, .. },
+            ) => (node, id, key),
+            Observation::Indicated(_, MessageEvent::Published(id)) => {
+                self.published.insert(*id, Ignored(moment));
+                return Ok(());
+            }
+            _ => return Ok(()),
+        };
+        if self.failures.is_untrusted(*node) || !self.processed.insert_from(id.producer, id.seq) {
+            return Ok(());
+        }
+        self.count += 1;
+        let last = self
+            .last
+            .entry((id.producer.node, id.producer.queue, key.clone()));
+        let (last, since) = last.or_insert((*id, Ignored(moment)));
+        if *last > *id {
+            let (node, last) = (*node, *last);
+            let description = format!(
+                "node {} processed {id} after {last}, a later message with the same producer and key",
+                node.0
+            );
+            return Err(Violation {
+                conflicts_with: Some(since.0),
+                origin: self.published.get(&id.in_queue(0)).map(|at| at.0),
+                ..Violation::new(moment, &[node], description)
+            });
+        }
+        (*last, *since) = (*id, Ignored(moment));
+        Ok(())
+    }
+
+    fn finish(&mut self, _: &RunEnd) -> CheckResult {
+        CheckResult::held(self.count, "message")
+    }
+}

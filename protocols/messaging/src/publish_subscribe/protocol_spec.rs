@@ -1,0 +1,131 @@
+//! `Topics`: a topic-based publish/subscribe broker, as in MQTT.
+
+use base::MAX_COUNT;
+use kernel::prelude::*;
+use kernel::property::Metric;
+
+use super::{
+    BacklogOverflow, Broker, BrokerSettings, Client, ClientSettings, Message, PubSubCluster, QoS,
+};
+use crate::common::BROKER;
+
+/// The settings of `Topics`.
+#[derive(Clone, Copy, Debug, macros::Settings)]
+#[settings(validate = Self::validate)]
+#[marks(
+    notification_dropped = "an event was dropped because the subscriber's queue was full",
+    duplicate_event = "a client ignored a duplicate event",
+    broker_message_rejected = "a node received an unexpected message"
+)]
+pub struct TopicsSettings {
+    /// Quality of service (QoS): send once, retransmit until acknowledged, or also deduplicate.
+    #[setting(default = AtLeastOnce, vary = [ExactlyOnce])]
+    qos: QoS,
+    /// Whether subscriptions survive a client's crash; events are queued while the client is down.
+    #[setting(name = "durable", default = true)]
+    persistent_sessions: bool,
+    /// Retransmission timeout of clients and the broker.
+    #[setting(name = "retry", default = "1s", positive, vary = ["200ms", "500ms"])]
+    retry_interval: SimDuration,
+    /// Maximum number of unacknowledged publishes per client; 1 preserves their order. Default: unlimited.
+    #[setting(name = "in_flight", range = 1..=MAX_COUNT, vary = [1, 2])]
+    max_in_flight: Option<u32>,
+    /// Whether publishers are notified of subscribers that have not acknowledged an event within `retry`.
+    #[setting(default = false, vary = [true])]
+    receipts: bool,
+    /// Maximum number of unacknowledged events per subscriber. Default: unlimited.
+    #[setting(range = 1..=MAX_COUNT, vary = [1, 2])]
+    prefetch: Option<u32>,
+    /// Maximum number of queued events per subscriber, in addition to `prefetch`. Default: unlimited.
+    #[setting(name = "limit", range = 1..=MAX_COUNT, vary = [1, 3])]
+    #[setting(forfeits = &["every_subscriber_notified", "every_miss_reported"])]
+    max_backlog: Option<u32>,
+    /// Behavior of a full queue: drop the new or the oldest event for that subscriber, or reject the publish.
+    #[setting(default = DropNewest)]
+    overflow: BacklogOverflow,
+}
+
+impl ProtocolSpec for TopicsSettings {
+    const INFO: ProtocolInfo = ProtocolInfo {
+        name: "Topics",
+        description: "publish/subscribe broker with topics (MQTT)",
+        messages: MessageComplexity::Approximate("2+2*s for s subscribers"),
+        source: "MQTT 3.1.1",
+        layers: &["Client or Broker"],
+        fault_model: FaultModel::CrashRecovery,
+        gauges: &[Metric::gauge(
+            "depth",
+            "unacknowledged events, counted once per subscriber",
+        )],
+        // A lost message is retransmitted only after a timeout, so the template needs a long deadline.
+        template: Template {
+            parameters: "qos: ExactlyOnce",
+            ..Template::LONG_DEADLINE
+        },
+        ..ProtocolInfo::DEFAULT
+    };
+    type Port = PubSubCluster;
+    type Message = Message;
+    type Links = FairLoss;
+
+    fn fault_assumptions(&self, _: u32) -> FaultAssumptions {
+        FaultTolerance::ALL_RESTART.into()
+    }
+
+    /// Returns whether `node` is a client. Every node except the broker is a client.
+    fn roles(&self) -> Roles {
+        Roles::new("client").with_node("broker", BROKER)
+    }
+
+    fn layers(self, node: NodeId) -> impl Layers<Self> {
+        let TopicsSettings {
+            qos,
+            persistent_sessions,
+            retry_interval,
+            max_in_flight,
+            receipts,
+            prefetch,
+            max_backlog,
+            overflow,
+        } = self;
+        if node == BROKER {
+            return Either::Right(Broker::new(BrokerSettings {
+                qos,
+                persistent_sessions,
+                retry_interval,
+                receipts,
+                prefetch,
+                max_backlog,
+                overflow,
+            }))
+            .offering();
+        }
+        Either::Left(Client::new(ClientSettings {
+            broker: BROKER,
+            qos,
+            retry_interval,
+            max_in_flight,
+        }))
+        .offering()
+    }
+}
+
+impl TopicsSettings {
+    fn validate(&self, reader: &dyn Reader) {
+        for (limit, keyword) in [
+            (self.max_in_flight, "in_flight"),
+            (self.prefetch, "prefetch"),
+            (self.max_backlog, "limit"),
+        ] {
+            if limit.is_some() && self.qos == QoS::AtMostOnce {
+                let title = "nothing is queued with at-most-once delivery";
+                reader.error(
+                    ErrorKind::Conflict,
+                    keyword,
+                    title,
+                    "remove this, or change `qos`",
+                );
+            }
+        }
+    }
+}

@@ -1,0 +1,62 @@
+//! The `saga_duration` metric.
+
+use alloc::collections::BTreeMap;
+use alloc::vec;
+
+use kernel::histogram::Histogram;
+use kernel::property::{
+    CheckResult, Measurement, Metric, Moment, Observation, Property, RunEnd, Violation,
+};
+use kernel::time::SimTime;
+
+use crate::saga::port::{SagaEvent, SagaId, Sagas};
+
+/// An observer that measures how long the intermediate state of each saga is visible, from its first step to its end.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+pub struct SagaMetrics {
+    /// The sagas that have begun and not ended, each with the time of its first executed step.
+    active: BTreeMap<SagaId, Option<SimTime>>,
+    durations: Histogram,
+}
+
+impl SagaMetrics {
+    /// The metrics that this observer reports.
+    pub const METRICS: &'static [Metric] = &[Metric::durations(
+        "saga_duration",
+        "time from the first step of a saga until it ends, during which others can observe its intermediate state",
+    )];
+}
+
+impl Property<Sagas> for SagaMetrics {
+    fn observe(
+        &mut self,
+        moment: Moment,
+        observation: &Observation<'_, Sagas>,
+    ) -> Result<(), Violation> {
+        match *observation {
+            Observation::Indicated(_, SagaEvent::Started { saga, .. }) => {
+                self.active.entry(*saga).or_default();
+            }
+            // A recovering service may repeat a step of a saga that has already ended.
+            Observation::Indicated(_, SagaEvent::Executed(saga)) => {
+                if let Some(since) = self.active.get_mut(saga) {
+                    since.get_or_insert(moment.at);
+                }
+            }
+            Observation::Indicated(_, SagaEvent::Finished(saga, _)) => {
+                if let Some(Some(since)) = self.active.remove(saga) {
+                    self.durations.add(since, moment);
+                }
+            }
+            _ => (),
+        }
+        Ok(())
+    }
+
+    fn finish(&mut self, _: &RunEnd) -> CheckResult {
+        CheckResult::Measured(vec![Measurement::durations(
+            "saga_duration",
+            &self.durations,
+        )])
+    }
+}

@@ -1,0 +1,453 @@
+//! Message queues and partitioned logs.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use kernel::either::Either::{Left, Right};
+use kernel::port::{Ind, Req};
+use kernel::property::PropertyInfo;
+use kernel::text::Text;
+use messaging::MessageEvent::{self, *};
+use messaging::{
+    MAX_QUEUES, MessageId, Messaging, MessagingCluster, MessagingRequest, RemovalReason,
+};
+
+use crate::reference::history::{Verdict::*, *};
+
+pub type Port = MessagingCluster<Messaging>;
+type Events = [Event<MessageEvent>];
+
+/// The processing of a message from a queue, or of a record from a log.
+struct Effect<'e> {
+    id: MessageId,
+    key: &'e Text,
+    partition: u32,
+    offset: u64,
+    /// The attempt number, or `None` for a log record.
+    attempt: Option<u32>,
+    /// Whether the node may have found the effect on its disk.
+    may_be_stored: bool,
+}
+
+fn flatten(indications: &[Event<Ind<Port>>]) -> Vec<Event<MessageEvent>> {
+    select(indications, |(Left(e) | Right(Left(e) | Right(e)))| {
+        Some(e.clone())
+    })
+}
+
+/// Returns whether a history meets the preconditions of the reference checks. A producer publishes each message once,
+/// before any other event for that message except the choice of its partition. It announces a change before the change
+/// is committed or processed. A rejected message is never accepted later.
+pub fn is_well_formed(h: &History) -> bool {
+    let events = flatten(&h.all_indications());
+    events.iter().all(|e| {
+        let earlier = events_before(&events, e.index);
+        let has_occurred = |progress| earlier.iter().any(|other| other.value == progress);
+        let is_own = |id: MessageId| id.producer.node == e.node && id.producer.queue == 0;
+        match e.value {
+            Announced(id) => {
+                let is_processed = earlier.iter().any(|x| match x.value {
+                    Processed { id: of, .. } | Read { id: of, .. } => of.in_queue(0) == id,
+                    _ => false,
+                });
+                is_own(id) && !is_processed
+            }
+            Committed(id) => has_occurred(Announced(id)),
+            Partitioned { id, .. } => {
+                is_own(id) && !has_occurred(Published(id)) && partition_of(earlier, id).is_none()
+            }
+            Published(id) => is_own(id) && !has_occurred(Published(id)),
+            Requested(id) => {
+                is_own(id) && !has_occurred(Replied(id)) && !has_occurred(Rejected(id))
+            }
+            Accepted(id) => {
+                is_own(id) && has_occurred(Published(id)) && !has_occurred(Rejected(id))
+            }
+            Rejected(id) => is_own(id) && has_occurred(Published(id)),
+            Processed { id, .. } | Read { id, .. } | Removed { id, .. } | Routed { id, .. } => {
+                has_occurred(Published(id.in_queue(0)))
+            }
+            _ => true,
+        }
+    })
+}
+
+pub fn check(h: &History, info: &PropertyInfo) -> Option<Verdict> {
+    let events = flatten(&h.indications());
+    let effects = select(&events, |event| match event {
+        Processed {
+            id,
+            key,
+            queue_position,
+            attempt,
+            is_recovered,
+        } => Some(Effect {
+            id: *id,
+            key,
+            partition: 0,
+            offset: *queue_position,
+            attempt: Some(*attempt),
+            may_be_stored: *is_recovered,
+        }),
+        Read {
+            id,
+            key,
+            position: at,
+        } => Some(Effect {
+            id: *id,
+            key,
+            partition: at.partition,
+            offset: at.offset,
+            attempt: None,
+            may_be_stored: true,
+        }),
+        _ => None,
+    });
+    let first_report = |progress: MessageEvent| first_point(&events, |e| e.value == progress);
+    let is_first = |x: &&Event<Effect>| {
+        events_before(&effects, x.index)
+            .iter()
+            .all(|y| y.value.id != x.value.id)
+    };
+    let first_effects = || effects.iter().filter(is_first).collect::<Vec<_>>();
+    let processed_changes = || {
+        effects
+            .iter()
+            .map(|x| (x.point, x.value.id.in_queue(0)))
+            .filter(|(_, id)| first_report(Announced(*id)).is_some())
+    };
+    Some(match info.name {
+        "no_lost_message" => all(&events, |e| match e.value {
+            Accepted(id) => {
+                h.eventually_unless_byzantine(e.node, e.at, settlement_point(&events, id, 0))
+            }
+            _ => Holds,
+        }),
+        "no_duplicate_effect" => {
+            // The record of a Byzantine producer also belongs to a partition, whose new leader may report it again.
+            let all_events = flatten(&h.all_indications());
+            let may_repeat = |effect: &Event<Effect>| {
+                let (x, partition) = (effect.point, partition_of(&all_events, effect.value.id));
+                h.is_recovering(x)
+                    || is_replaced(&events, x, partition)
+                    || takeovers(&events, x.index, partition)
+                        .any(|e| (e.node, e.at) == (x.node, x.at))
+            };
+            let is_repeat = |x: &Event<Effect>| {
+                let attempt = |e: &Event<Effect>| (e.node, e.value.id, e.value.attempt);
+                let mut earlier = events_before(&effects, x.index).iter();
+                may_repeat(x)
+                    && x.value.may_be_stored
+                    && (x.value.attempt.is_none() || earlier.any(|y| attempt(y) == attempt(x)))
+            };
+            always(
+                effects.iter().filter(|x| !is_first(x) && !is_repeat(x)),
+                |x| {
+                    let (id, earlier) = (x.value.id, events_before(&events, x.index));
+                    let count = events_before(&effects, x.index + 1)
+                        .iter()
+                        .filter(|y| y.value.id == id && (is_first(y) || !is_repeat(y)))
+                        .count();
+                    let published = first_report(Published(id.in_queue(0)));
+                    let partition = partition_of(&all_events, id);
+                    let is_replay = |e: &&Event<MessageEvent>| {
+                        let (replay, scope) = match e.value {
+                            Replayed {
+                                replay,
+                                partition: None,
+                            } => (replay, None),
+                            ReplayReceived { replay, partition } => (replay, Some(partition)),
+                            _ => return false,
+                        };
+                        let is_in_range =
+                            x.value.attempt.is_some() || x.value.offset >= replay.start_offset;
+                        scope == partition && is_in_range && replay.applies_to(id.producer.group())
+                    };
+                    let started = earlier
+                        .iter()
+                        .filter(is_replay)
+                        .filter(|e| Some(e.point) > published)
+                        .count();
+                    count <= 1 + started
+                },
+            )
+        }
+        "key_order" => {
+            let stream = |x: &Effect| (x.id.producer.node, x.id.producer.queue, x.key.clone());
+            let position = |x: &Effect| (x.id.producer.incarnation, x.id.seq);
+            let first_effects = first_effects();
+            always(&first_effects, |x| {
+                first_effects.iter().all(|y| {
+                    y.index >= x.index
+                        || position(&y.value) < position(&x.value)
+                        || stream(&y.value) != stream(&x.value)
+                })
+            })
+        }
+        "partition_order" => {
+            let first_effects = first_effects();
+            always(&first_effects, |x| {
+                let partition = |x: &Effect| (x.id.producer.queue, x.partition);
+                let earlier = first_effects
+                    .iter()
+                    .filter(|y| y.index < x.index && partition(&y.value) == partition(&x.value));
+                let offsets: Vec<u64> = earlier.map(|y| y.value.offset).collect();
+                // A reused offset shows that the log was truncated at that offset.
+                offsets.contains(&x.value.offset)
+                    || offsets.last().is_none_or(|last| *last < x.value.offset)
+            })
+        }
+        "every_publish_answered" => all(&events, |e| match e.value {
+            Published(id) => h.eventually_answered(
+                e.point,
+                first_point(&events, |a| {
+                    a.index > e.index && (a.value == Accepted(id) || a.value == Rejected(id))
+                }),
+            ),
+            _ => Holds,
+        }),
+        "every_reply_received" => all(&events, |e| match e.value {
+            Requested(id) => {
+                let done = first_point(&events, |r| {
+                    r.value == Replied(id) || r.value == Rejected(id)
+                });
+                match h.has_omitted(e.node, done.map_or(END, |done| done.index)) {
+                    true => Holds,
+                    false => h.eventually_if(h.is_correct(e.node, END), e.at, done),
+                }
+            }
+            _ => Holds,
+        }),
+        "no_lost_event" => all(&events, |e| match e.value {
+            Committed(id) => h.eventually_unless_byzantine(
+                id.producer.node,
+                e.at,
+                first_point(&effects, |x| x.value.id.in_queue(0) == id),
+            ),
+            _ => Holds,
+        }),
+        "no_ghost_event" => all(processed_changes(), |(x, id)| {
+            h.eventually_unless_byzantine(id.producer.node, x.at, first_report(Committed(id)))
+        }),
+        "no_early_event" => always(processed_changes(), |(x, id)| {
+            h.is_byzantine(id.producer.node, x.index)
+                || first_report(Committed(id)).is_some_and(|commit| commit < x)
+        }),
+        "no_leaked_field" => always(&events, |e| {
+            !matches!(
+                e.value,
+                Disclosed {
+                    forbidden_field: Some(_),
+                    ..
+                }
+            )
+        }),
+        "every_record_replayed" => all(&events, |e| match e.value {
+            Replayed { replay, partition } if replay.start_offset == 0 => {
+                let Some(groups) = groups(&events) else {
+                    return Excluded;
+                };
+                all(events_before(&events, e.index), |accepted| {
+                    let Accepted(record) = accepted.value else {
+                        return Holds;
+                    };
+                    if partition_of(&events, record) != partition {
+                        return Holds;
+                    }
+                    all(
+                        groups.iter().filter(|group| replay.applies_to(**group)),
+                        |group| {
+                            h.eventually_unless_byzantine(
+                                e.node,
+                                e.at,
+                                first_point(&events, |x| match x.value {
+                                    Read { id, .. } | Processed { id, .. } => {
+                                        id == record.for_group(*group) && x.index > e.index
+                                    }
+                                    Removed { id, .. } => id == record,
+                                    _ => false,
+                                }),
+                            )
+                        },
+                    )
+                })
+            }
+            _ => Holds,
+        }),
+        "exact_counts" => check_exact_counts(h, &events),
+        _ => return None,
+    })
+}
+
+/// Returns the point at which a copy of a message was settled (processed, read or removed). `entered` is the history
+/// index at which the copy entered its queue.
+fn settlement_point(events: &Events, copy: MessageId, entered: usize) -> Option<Point> {
+    let direct = first_point(events, |e| match e.value {
+        Processed { id, .. } | Read { id, .. } => id == copy,
+        Removed { id, reason, .. } => {
+            id == copy
+                && e.index > entered
+                && !matches!(reason, RemovalReason::Deleted | RemovalReason::Compacted)
+        }
+        _ => false,
+    });
+    // A `Routed` event moves the copy that it names. If the event names the original message, it moves every copy that
+    // is not already in a target queue.
+    let route = events
+        .iter()
+        .filter(|e| e.index > entered)
+        .find_map(|e| match &e.value {
+            Routed { id, queues }
+                if *id == copy
+                    || *id == copy.in_queue(0) && !queues.contains(&copy.producer.queue) =>
+            {
+                Some((e.point, queues))
+            }
+            _ => None,
+        });
+    let Some((moved, queues)) = route else {
+        return direct;
+    };
+    let targets = queues
+        .iter()
+        .map(|queue| settlement_point(events, copy.in_queue(*queue), moved.index));
+    let indirect = targets
+        .into_iter()
+        .try_fold(moved, |last, target| Some(last.max(target?)));
+    // After a failover, the new broker may still deliver a copy that the old one moved.
+    let direct = direct.filter(|direct| *direct < moved || copy.producer.queue != 0);
+    direct.into_iter().chain(indirect).min()
+}
+
+/// Returns the consumer groups of a log, or `None` if they change after the first record is accepted or counted.
+fn groups(events: &Events) -> Option<Vec<u8>> {
+    let routes = select(events, |event| match event {
+        Routed { queues, .. } => Some(queues),
+        _ => None,
+    });
+    let Some(route) = routes.first() else {
+        return Some(vec![0]);
+    };
+    let is_fixed = routes.iter().all(|other| other.value == route.value)
+        && route.value.iter().all(|queue| *queue > MAX_QUEUES)
+        && !events_before(events, route.index)
+            .iter()
+            .any(|e| matches!(e.value, Accepted(_) | Counted { .. }));
+    is_fixed.then(|| route.value.iter().map(|queue| queue - MAX_QUEUES).collect())
+}
+
+/// Returns the partition that the producer chose for a message, if any.
+fn partition_of(events: &Events, message: MessageId) -> Option<u32> {
+    events.iter().find_map(|e| match e.value {
+        Partitioned { id, partition } if id == message.in_queue(0) => Some(partition),
+        _ => None,
+    })
+}
+
+/// Returns the `TookOver` events of a partition before `index`.
+fn takeovers(
+    events: &Events,
+    index: usize,
+    scope: Option<u32>,
+) -> impl Iterator<Item = &Event<MessageEvent>> {
+    events_before(events, index)
+        .iter()
+        .filter(move |e| matches!(e.value, TookOver { partition, .. } if partition == scope))
+}
+
+/// Returns the `TookOver` event of a partition that has the highest epoch among those before `index`.
+fn latest_takeover(
+    events: &Events,
+    index: usize,
+    partition: Option<u32>,
+) -> Option<&Event<MessageEvent>> {
+    takeovers(events, index, partition).max_by_key(|e| &e.value)
+}
+
+/// Returns whether another broker has taken over a partition from the node of `point`.
+fn is_replaced(events: &Events, point: Point, partition: Option<u32>) -> bool {
+    takeovers(events, point.index, partition).any(|e| e.node == point.node)
+        && latest_takeover(events, point.index, partition)
+            .is_some_and(|takeover| takeover.node != point.node)
+}
+
+fn check_exact_counts(h: &History, events: &Events) -> Verdict {
+    let mut counts = select(events, |event| match event {
+        Counted {
+            key,
+            count,
+            group,
+            partition,
+        } => Some((key, *group, *count, *partition)),
+        _ => None,
+    });
+    counts.retain(|c| !is_replaced(events, c.point, c.value.3));
+    if counts.is_empty() {
+        return Holds;
+    }
+    // The true number of records is unknown if a node's reports cannot be trusted.
+    if h.nodes().into_iter().any(|node| h.is_byzantine(node, END)) {
+        return Excluded;
+    }
+    let Some(groups) = groups(events) else {
+        return Excluded;
+    };
+    let requests = select(&h.requests::<Req<Port>>(), |request| match request {
+        Left(MessagingRequest::Publish(publish) | MessagingRequest::Change(publish)) => {
+            Some(publish.key.clone())
+        }
+        _ => None,
+    });
+    // The first `Published` event after a request identifies the record for that request.
+    let records = requests.iter().filter_map(|r| {
+        let e = events
+            .iter()
+            .find(|e| e.node == r.node && e.index > r.index && matches!(e.value, Published(_)))?;
+        let is_last = events_before(&requests, e.index)
+            .iter()
+            .rfind(|other| other.node == r.node)?
+            .point
+            == r.point;
+        let Published(id) = e.value else { return None };
+        is_last.then(|| {
+            (
+                &r.value,
+                e.point,
+                first_point(events, |a| a.index > e.index && a.value == Accepted(id)),
+            )
+        })
+    });
+    let records: Vec<(&Text, Point, Option<Point>)> = records.collect();
+    let keys: BTreeSet<&Text> = records
+        .iter()
+        .map(|record| record.0)
+        .chain(counts.iter().map(|c| c.value.0))
+        .collect();
+    all(groups, |group| {
+        all(&keys, |key| {
+            let records = || records.iter().filter(|record| record.0 == *key);
+            let is_exact_after = |e: &Event<MessageEvent>| {
+                let since = |partition| {
+                    latest_takeover(events, e.index + 1, partition).map(|takeover| takeover.point)
+                };
+                let current = events_before(&counts, e.index + 1).iter().filter(|c| {
+                    (c.value.0, c.value.1) == (*key, group) && Some(c.point) > since(c.value.3)
+                });
+                let by_node: BTreeMap<_, _> =
+                    current.map(|c| ((c.node, c.value.3), c.value.2)).collect();
+                let accepted =
+                    records().filter(|record| record.2.is_some_and(|accepted| accepted <= e.point));
+                let published = records().filter(|record| record.1 <= e.point);
+                (accepted.count() as u64..=published.count() as u64)
+                    .contains(&by_node.values().sum())
+            };
+            let exact: Vec<bool> = events.iter().map(is_exact_after).collect();
+            let restarts = |k: &usize| records().any(|record| record.2 == Some(events[*k].point));
+            all((0..events.len()).filter(|k| !exact[*k]), |k| {
+                match (k + 1..events.len()).find(|k| exact[*k] || restarts(k)) {
+                    Some(next) if restarts(&next) => Holds,
+                    next => h.eventually(events[k].at, next.map(|next| events[next].point)),
+                }
+            })
+        })
+    })
+}

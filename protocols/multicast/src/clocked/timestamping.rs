@@ -1,0 +1,233 @@
+//! A layer that adds logical timestamps to any multicast algorithm.
+//!
+//! Source: the update rules of the configured clock (Lamport 1978; Fidge 1988; Mattern 1989; Kulkarni et al. 2014).
+//! Uses any multicast and provides the same guarantee. Also uses a link for point-to-point messages. Every local event,
+//! send event and receive event advances the clock, and a message carries the timestamp of its send event.
+//!
+//! Cost: one timestamp per message and no extra messages.
+//!
+//! Model: same as the underlying multicast.
+//!
+//! Limitations: the clock is not persisted. After a restart, a process's timestamps are inconsistent with those of its
+//! earlier events.
+
+use core::marker::PhantomData;
+
+use base::clock::{AnyClock, AnyTime, Clock, ClockKind};
+use base::link::IdentityLink;
+use kernel::prelude::*;
+use kernel::text::Text;
+
+use crate::clocked::{Clocked, Indication, Request, Timed};
+use crate::{Basic, BestEffort, Deliver, Multicast, MulticastPort};
+
+/// The timestamping layer of one process.
+///
+/// If the clock could not have produced a message's timestamp, the layer drops the message and records the mark
+/// `timestamp_rejected`.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct Timestamping<C, P, G> {
+    clock: C,
+    multicast: PhantomData<fn() -> (P, G)>,
+}
+
+impl<C, P, G> Timestamping<C, P, G> {
+    /// Creates the layer with the given clock. All processes must use the same kind of clock.
+    #[must_use]
+    pub const fn new(clock: C) -> Self {
+        Timestamping {
+            clock,
+            multicast: PhantomData,
+        }
+    }
+}
+
+impl<C: Clock, P: Payload, G: Guarantee> Protocol for Timestamping<C, P, G> {
+    type Offers = Clocked<P, C::Time, G>;
+    type Needs = EitherPort<Link<Timed<P, C::Time>, Reliable>, MulticastPort<Timed<P, C::Time>, G>>;
+    type Timer = Never;
+    type Disk = ();
+
+    fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
+        match event {
+            Event::Boot(_) => (),
+            Event::Request(request) => self.on_request(request, fx),
+            Event::Indication(Either::Left(Arrival { from, msg })) => {
+                if let Some((message, timestamp, sent_at)) = self.receive(from, msg, fx) {
+                    fx.indicate(Indication::Received {
+                        message,
+                        timestamp,
+                        sent_at,
+                    });
+                }
+            }
+            Event::Indication(Either::Right(Deliver { origin, payload })) => {
+                if let Some((message, timestamp, sent_at)) = self.receive(origin, payload, fx) {
+                    fx.indicate(Indication::Delivered {
+                        message,
+                        timestamp,
+                        sent_at,
+                    });
+                }
+            }
+            Event::Timer(never) => match never {},
+        }
+    }
+}
+
+impl<C: Clock, P: Payload, G: Guarantee> Timestamping<C, P, G> {
+    fn on_request(&mut self, request: Request<P>, fx: &mut impl Effects<Self>) {
+        let me = fx.me();
+        let at = self.clock.tick(me, || fx.now());
+        // Report a send event first, because the lower layer may deliver the message synchronously.
+        match request {
+            Request::Multicast(Multicast(payload)) => {
+                let msg = Timed { at, payload };
+                fx.indicate(Indication::Multicast(msg.clone()));
+                fx.request(Either::Right(Multicast(msg)));
+            }
+            Request::Send(to, payload) => {
+                let msg = Timed { at, payload };
+                fx.indicate(Indication::Sent(msg.clone()));
+                fx.request(Either::Left(Transmit { to: to.into(), msg }));
+            }
+            Request::Local(payload) => fx.indicate(Indication::Local(Timed { at, payload })),
+        }
+    }
+
+    /// Advances the clock for a received message. Returns the message with the timestamps of its receive event and its
+    /// send event, or `None` if the clock rejects the message.
+    fn receive(
+        &mut self,
+        origin: NodeId,
+        Timed { at: sent, payload }: Timed<P, C::Time>,
+        fx: &mut impl Effects<Self>,
+    ) -> Option<(Deliver<P>, C::Time, C::Time)> {
+        let (me, nodes) = (fx.me(), fx.nodes());
+        if !self.clock.is_valid_timestamp(&sent, nodes)
+            || self.clock.is_too_far_ahead(&sent, || fx.now())
+        {
+            fx.mark("timestamp_rejected");
+            return None;
+        }
+        let timestamp = self.clock.receive(me, &sent, || fx.now());
+        Some((Deliver { origin, payload }, timestamp, sent))
+    }
+}
+
+/// The settings of `ClockedMulticast`.
+#[derive(Clone, Copy, Debug, macros::Settings)]
+#[marks(timestamp_rejected = "a message had an invalid timestamp, or one beyond `max_offset`")]
+#[settings(validate = Self::validate)]
+pub struct ClockedSettings {
+    /// Clock that timestamps events: Lamport, vector, matrix, hybrid logical or wall clock.
+    #[setting(default = Vector, vary = [Matrix])]
+    clock: ClockKind,
+    /// Maximum time by which a received hybrid timestamp may be ahead of the wall clock. Default: unlimited.
+    #[setting(positive)]
+    max_offset: Option<SimDuration>,
+}
+
+impl ClockedSettings {
+    fn validate(&self, reader: &dyn Reader) {
+        if self.max_offset.is_some() && self.clock != ClockKind::Hybrid {
+            let title = "only hybrid logical clocks have a maximum offset";
+            reader.error(
+                ErrorKind::OutOfRange,
+                "max_offset",
+                title,
+                "use `clock: Hybrid`",
+            );
+        }
+    }
+}
+
+impl ProtocolSpec for ClockedSettings {
+    const INFO: ProtocolInfo = ProtocolInfo {
+        name: "ClockedMulticast",
+        description: "multicasts, point-to-point messages and local events with logical timestamps",
+        messages: MessageComplexity::Exact(&[MessageCost::new("n-1", "n", "1")]),
+        source: "Lamport 1978; Fidge 1988, Mattern 1989; Kulkarni et al. 2014",
+        layers: &["Timestamping", "Basic"],
+        ..ProtocolInfo::DEFAULT
+    };
+    type Port = Clocked<Text, AnyTime, BestEffort>;
+    type Message = Either<Timed<Text, AnyTime>, Timed<Text, AnyTime>>;
+    type Links = Reliable;
+
+    fn layers(self, _: NodeId) -> impl Layers<Self> {
+        let clock = match AnyClock::new(self.clock) {
+            AnyClock::Hybrid(clock) => AnyClock::Hybrid(clock.with_max_offset(self.max_offset)),
+            clock => clock,
+        };
+        Timestamping::new(clock).over(IdentityLink::new().beside(Basic::new()))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::BestEffort;
+    use base::clock::{AnyClock, AnyTime, ClockKind, LamportClock, LamportTime};
+    use kernel::test_harness::TestHarness;
+
+    fn timestamp(count: u64, node: u32) -> LamportTime {
+        let node = NodeId(node);
+        LamportTime { count, node }
+    }
+
+    fn delivery_from(origin: u32, at: LamportTime) -> Deliver<Timed<u8, LamportTime>> {
+        Deliver {
+            origin: NodeId(origin),
+            payload: Timed { at, payload: 7 },
+        }
+    }
+
+    #[test]
+    fn multicast_and_delivery_advance_the_clock() {
+        let mut harness =
+            TestHarness::new(Timestamping::<_, u8, BestEffort>::new(LamportClock::new()));
+        let timestamped = |at, payload| Timed { at, payload };
+        let sent = harness
+            .boot()
+            .request(Request::Multicast(Multicast(5)))
+            .effects();
+        let first = timestamped(timestamp(1, 0), 5);
+        assert_eq!(
+            sent,
+            [
+                Effect::Indicate(Indication::Multicast(first.clone())),
+                Effect::Request(Either::Right(Multicast(first)))
+            ]
+        );
+        let delivered = harness
+            .indication(Either::Right(delivery_from(2, timestamp(4, 2))))
+            .effects();
+        let message = Deliver {
+            origin: NodeId(2),
+            payload: 7,
+        };
+        let indication = Indication::Delivered {
+            message,
+            timestamp: timestamp(5, 0),
+            sent_at: timestamp(4, 2),
+        };
+        assert_eq!(delivered, [Effect::Indicate(indication)]);
+    }
+
+    #[test]
+    fn rejects_timestamp_of_another_clock_kind() {
+        let clock = AnyClock::new(ClockKind::Vector);
+        let mut harness = TestHarness::new(Timestamping::<_, u8, BestEffort>::new(clock));
+        let at = AnyTime::Lamport(timestamp(1, 1));
+        let payload = Timed { at, payload: 7 };
+        let origin = NodeId(1);
+        let effects = harness
+            .indication(Either::Right(Deliver { origin, payload }))
+            .effects();
+        assert_eq!(
+            (effects, harness.marks()),
+            (alloc::vec![], alloc::vec!["timestamp_rejected"])
+        );
+    }
+}

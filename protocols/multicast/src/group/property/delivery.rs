@@ -1,0 +1,218 @@
+//! The properties of multicast and anycast.
+
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::string::String;
+use alloc::vec::Vec;
+use alloc::{format, vec};
+
+use kernel::id::NodeId;
+use kernel::property::Observation::{self, Indicated, Requested};
+use kernel::property::{Checker, Exempt, Ignored, Moment, always, leads_to};
+use kernel::summary::{pluralize, summary};
+use kernel::text::Text;
+
+use crate::group::GroupIndication::{Deliver, Member};
+use crate::group::{GroupCommunication, GroupMessage, GroupRequest, Mode};
+
+/// A message and its sender.
+type Sent = (NodeId, GroupMessage);
+
+/// The memberships, sends and deliveries so far.
+#[derive(Clone, Default, PartialEq, Eq, Hash)]
+struct Ledger {
+    members: BTreeSet<(Text, NodeId)>,
+    sends: BTreeMap<Sent, u64>,
+    /// The number of deliveries at each process, and the total under the key `None`.
+    deliveries: BTreeMap<(Sent, Option<NodeId>), u64>,
+}
+
+impl Ledger {
+    /// Records an observation. If it is a delivery, returns the receiver and the message.
+    fn observe(
+        &mut self,
+        observation: &Observation<'_, GroupCommunication>,
+    ) -> Option<(NodeId, Sent)> {
+        match *observation {
+            Requested(node, GroupRequest::Send(message)) => {
+                *self.sends.entry((node, message.clone())).or_default() += 1;
+            }
+            Indicated(node, Member(group)) => {
+                self.members.insert((group.clone(), node));
+            }
+            Indicated(node, Deliver { origin, message }) => {
+                let sent = (*origin, message.clone());
+                for receiver in [Some(node), None] {
+                    *self.deliveries.entry((sent.clone(), receiver)).or_default() += 1;
+                }
+                return Some((node, sent));
+            }
+            _ => (),
+        }
+        None
+    }
+
+    fn is_member(&self, node: NodeId, message: &GroupMessage) -> bool {
+        let group = message.group.clone();
+        group.is_none_or(|group| self.members.contains(&(group, node)))
+    }
+
+    fn sends(&self, sent: &Sent) -> u64 {
+        self.sends.get(sent).copied().unwrap_or(0)
+    }
+
+    fn deliveries(&self, sent: &Sent, receiver: Option<NodeId>) -> u64 {
+        let key = (sent.clone(), receiver);
+        self.deliveries.get(&key).copied().unwrap_or(0)
+    }
+}
+
+fn describe((origin, message): &Sent) -> String {
+    format!("{} from node {}", summary(message), origin.0)
+}
+
+/// Checks that a receiver is a member, and that it delivers neither duplicates nor messages that were never sent.
+/// Messages from Byzantine and excluded senders are not checked.
+pub(super) fn group_integrity() -> impl Checker<GroupCommunication> {
+    always::<GroupCommunication, _>("delivery", Ledger::default(), |ledger, cx, observation| {
+        let delivery = ledger.observe(observation);
+        let Some((node, sent)) = delivery.filter(|(_, sent)| !cx.failures.is_untrusted(sent.0))
+        else {
+            return Ok(());
+        };
+        cx.count();
+        let problem = if !ledger.is_member(node, &sent.1) {
+            "without being a member"
+        } else if ledger.deliveries(&sent, Some(node)) > ledger.sends(&sent) {
+            "more often than it was sent"
+        } else {
+            return Ok(());
+        };
+        let message = format!("node {} delivered {} {problem}", node.0, describe(&sent));
+        cx.violation(&[node], message)
+    })
+}
+
+/// Checks that all processes together deliver an anycast no more often than it was sent. Messages from Byzantine and
+/// excluded senders are not checked.
+pub(super) fn single_receiver() -> impl Checker<GroupCommunication> {
+    always::<GroupCommunication, _>("anycast", Ledger::default(), |ledger, cx, observation| {
+        if let Some((node, sent)) = ledger.observe(observation)
+            && sent.1.mode == Mode::Anycast
+            && !cx.failures.is_untrusted(sent.0)
+        {
+            cx.count();
+            let (deliveries, sends) = (ledger.deliveries(&sent, None), ledger.sends(&sent));
+            if deliveries > sends {
+                let (sent, sends) = (describe(&sent), pluralize(sends, "send"));
+                let deliveries = pluralize(deliveries, "delivery");
+                return cx.violation(&[node], format!("{sent} had {sends}, but {deliveries}"));
+            }
+        }
+        Ok(())
+    })
+}
+
+/// Checks that the k-th send of a message is followed by its k-th delivery: at each member for a multicast, and at any
+/// process for an anycast.
+///
+/// The failure model is crash-stop. An obligation is waived if its sender or one of its possible receivers has had a
+/// fault or is absent. An absent process has not reported its groups, so it is a possible receiver of every anycast.
+/// The deliveries of Byzantine and excluded processes are not observed, so such a process waives all anycasts.
+pub(super) fn group_delivery(nodes: u32) -> impl Checker<GroupCommunication> {
+    // The key has the receiver (`None` for an anycast) and k. The data lists the processes that must not fail.
+    leads_to::<GroupCommunication, (Sent, Option<NodeId>, u64), Vec<NodeId>, _>(
+        "delivery",
+        Exempt::Faulty,
+        Ledger::default(),
+        move |pending, ledger, cx, observation| {
+            if let Some((node, sent)) = ledger.observe(observation) {
+                let receiver = (sent.1.mode == Mode::Multicast).then_some(node);
+                let count = ledger.deliveries(&sent, receiver);
+                cx.count_if(pending.discharge(&(sent, receiver, count), cx.moment));
+            }
+            let (all, failures) = ((0..nodes).map(NodeId), cx.failures);
+            let applies = |receiver: Option<NodeId>, involved: &[NodeId]| {
+                let is_correct =
+                    |node: &NodeId| failures.is_correct(*node) && !failures.has_crashed(*node);
+                involved.iter().all(is_correct)
+                    && (receiver.is_some() || !all.clone().any(|node| failures.is_untrusted(node)))
+            };
+            match *observation {
+                Requested(origin, GroupRequest::Send(message)) => {
+                    let sent = (origin, message.clone());
+                    let members = all.clone().filter(|node| ledger.is_member(*node, message));
+                    let obligations = match message.mode {
+                        Mode::Multicast => members.map(|it| (Some(it), vec![it, origin])).collect(),
+                        Mode::Anycast => {
+                            let absent = all.clone().filter(|node| failures.is_absent(*node));
+                            vec![(None, members.chain(absent).chain([origin]).collect())]
+                        }
+                    };
+                    for (receiver, involved) in obligations {
+                        if involved.len() > 1 && applies(receiver, &involved) {
+                            let key = (sent.clone(), receiver, ledger.sends(&sent));
+                            pending.add(key, cx.moment, receiver.unwrap_or(origin), involved);
+                        }
+                    }
+                }
+                Requested(..) | Indicated(..) => (),
+                _ => pending.retain(|(_, receiver, _), it| applies(*receiver, &it.data)),
+            }
+        },
+        |(sent, receiver, _), _, status| {
+            let receiver = receiver.map_or("the group".into(), |node| format!("node {}", node.0));
+            let sent = describe(sent);
+            let status = status.describe(
+                &format!("delivered {sent}"),
+                &format!("did not deliver {sent}"),
+            );
+            format!("{receiver} {status}")
+        },
+    )
+}
+
+/// The position and the moment of a delivery at each receiver. Positions increase over time.
+type Receivers = BTreeMap<NodeId, (u64, Ignored<Moment>)>;
+
+/// The order in which each process delivered each multicast.
+#[derive(Clone, Default, PartialEq, Eq, Hash)]
+struct DeliveryOrder {
+    ledger: Ledger,
+    /// The receivers of the k-th delivery of each multicast.
+    deliveries: BTreeMap<(Sent, u64), Receivers>,
+    /// For each pair (p, q), the last multicast that both have delivered, and its position at q.
+    last_common: BTreeMap<(NodeId, NodeId), (u64, Sent)>,
+    position: u64,
+}
+
+/// Checks that no two processes deliver two multicasts in opposite orders. If a sender repeats a multicast, the
+/// k-th deliveries of that multicast correspond to each other.
+pub(super) fn group_order() -> impl Checker<GroupCommunication> {
+    let order = DeliveryOrder::default();
+    always::<GroupCommunication, _>("comparison", order, |order, cx, observation| {
+        let delivery = order.ledger.observe(observation);
+        let Some((node, sent)) = delivery.filter(|(_, sent)| sent.1.mode == Mode::Multicast) else {
+            return Ok(());
+        };
+        let count = order.ledger.deliveries(&sent, Some(node));
+        let receivers = order.deliveries.entry((sent.clone(), count)).or_default();
+        order.position += 1;
+        for (&other, &(position, moment)) in receivers.iter() {
+            let common = &mut order.last_common;
+            if let Some((last, earlier)) = common.insert((node, other), (position, sent.clone())) {
+                cx.count();
+                if position < last {
+                    let (earlier, sent, p, q) =
+                        (describe(&earlier), describe(&sent), node.0, other.0);
+                    let message = format!(
+                        "node {p} delivered {earlier} before {sent}, and node {q} in the opposite order"
+                    );
+                    return cx.conflict(moment.0, &[other, node], message);
+                }
+            }
+            common.insert((other, node), (order.position, sent.clone()));
+        }
+        receivers.insert(node, (order.position, Ignored(cx.moment)));
+        Ok(())
+    })
+}

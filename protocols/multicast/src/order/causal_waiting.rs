@@ -1,0 +1,279 @@
+//! Waiting Causal Broadcast. Each message carries a vector clock and is held back until its causal predecessors have
+//! been delivered.
+//!
+//! Source: Cachin, Guerraoui and Rodrigues, Alg. 3.15; Birman, Schiper and Stephenson 1991. Uses reliable multicast.
+//! Implements causal-order reliable multicast (CRB1 to CRB5).
+//!
+//! Cost: the same number of messages and message delays as the underlying multicast, plus N integers per message.
+//!
+//! Model: same as the underlying multicast.
+//!
+//! Limitations: over best-effort multicast, a lost message permanently blocks all messages that causally depend on it,
+//! regardless of their sender.
+
+use alloc::vec;
+use alloc::vec::Vec;
+use core::fmt;
+use core::marker::PhantomData;
+
+use kernel::prelude::*;
+use kernel::text::Text;
+use macros::payload;
+
+use crate::any::{COSTS, MULTICAST_LAYER, WRONG_MULTICAST_PROTOCOL};
+use crate::eager::DELIVERED_VIA_RELAY;
+use crate::{
+    AnyMulticast, AnyMulticastMessage, CausalOrder, Deliver, Multicast, MulticastKind,
+    MulticastPort, Reliable,
+};
+
+/// The wire message of waiting causal multicast: a payload with a vector clock.
+#[payload]
+#[serde(rename = "Data")]
+pub struct VectorClockMessage<P> {
+    /// Number of messages that the sender had delivered from each process. The sender's own entry counts its earlier
+    /// multicasts instead.
+    pub vector_clock: Vec<u32>,
+    /// The application payload.
+    pub payload: P,
+}
+
+impl<P: fmt::Display> fmt::Display for VectorClockMessage<P> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Data{[")?;
+        for (index, count) in self.vector_clock.iter().enumerate() {
+            let space = if index == 0 { "" } else { " " };
+            write!(f, "{space}{count}")?;
+        }
+        write!(f, "] {}}}", self.payload)
+    }
+}
+
+/// The waiting causal multicast layer of one process, over a multicast with guarantee `G`.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct CausalWaiting<P, G> {
+    /// Number of messages that this process has multicast (`lsn` in the book).
+    next_seq: u32,
+    /// Number of messages delivered from each process (the vector clock `V` in the book).
+    delivered: Vec<u32>,
+    /// Messages that are waiting for their causal predecessors, in arrival order.
+    pending: Vec<Pending<P>>,
+    guarantee: PhantomData<fn() -> G>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+struct Pending<P> {
+    origin: NodeId,
+    data: VectorClockMessage<P>,
+}
+
+impl<P, G> CausalWaiting<P, G> {
+    /// Creates the layer with no pending messages.
+    #[must_use]
+    pub const fn new() -> Self {
+        CausalWaiting {
+            next_seq: 0,
+            delivered: Vec::new(),
+            pending: Vec::new(),
+            guarantee: PhantomData,
+        }
+    }
+}
+
+impl<P, G> Default for CausalWaiting<P, G> {
+    fn default() -> Self {
+        CausalWaiting::new()
+    }
+}
+
+impl<P: Payload, G: AtLeast<Reliable>> Protocol for CausalWaiting<P, G> {
+    type Offers = MulticastPort<P, CausalOrder>;
+    type Needs = MulticastPort<VectorClockMessage<P>, G>;
+    type Timer = Never;
+    type Disk = ();
+
+    fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
+        match event {
+            Event::Boot(_) => self.delivered = vec![0; fx.nodes() as usize],
+            Event::Request(Multicast(payload)) => self.on_multicast(payload, fx),
+            Event::Indication(Deliver { origin, payload }) => self.on_data(origin, payload, fx),
+            Event::Timer(never) => match never {},
+        }
+    }
+}
+
+impl<P: Payload, G: AtLeast<Reliable>> CausalWaiting<P, G> {
+    fn on_multicast(&mut self, payload: P, fx: &mut impl Effects<Self>) {
+        let mut vector_clock = self.delivered.clone();
+        vector_clock[fx.me().index()] = self.next_seq;
+        self.next_seq += 1;
+        fx.request(Multicast(VectorClockMessage {
+            vector_clock,
+            payload,
+        }));
+    }
+
+    fn on_data(
+        &mut self,
+        origin: NodeId,
+        data: VectorClockMessage<P>,
+        fx: &mut impl Effects<Self>,
+    ) {
+        let is_well_formed = data.vector_clock.len() == self.delivered.len()
+            && origin.index() < data.vector_clock.len();
+        // Reject malformed vector clocks and messages that were already delivered.
+        if !is_well_formed || data.vector_clock[origin.index()] < self.delivered[origin.index()] {
+            return fx.mark("causal_vector_rejected");
+        }
+        let pending = Pending { origin, data };
+        if !self.is_deliverable(&pending) {
+            fx.mark("causal_waited");
+        }
+        self.pending.push(pending);
+        while let Some(index) = self
+            .pending
+            .iter()
+            .position(|candidate| self.is_deliverable(candidate))
+        {
+            let Pending { origin, data } = self.pending.remove(index);
+            let count = &mut self.delivered[origin.index()];
+            *count = count.saturating_add(1);
+            fx.indicate(Deliver {
+                origin,
+                payload: data.payload,
+            });
+        }
+    }
+
+    /// Returns whether all causal predecessors of the message have been delivered.
+    fn is_deliverable(&self, Pending { origin, data }: &Pending<P>) -> bool {
+        let enough = data.vector_clock.iter().zip(&self.delivered);
+        let place = origin.index();
+        data.vector_clock[place] == self.delivered[place] && enough.into_iter().all(|(w, v)| w <= v)
+    }
+}
+
+/// The settings of `CausalMulticast`.
+#[derive(Clone, Copy, Debug, macros::Settings)]
+#[marks(
+    causal_waited = "a message arrived before one of its causal predecessors and was buffered",
+    causal_vector_rejected = "a message was a duplicate or had an invalid vector clock",
+    WRONG_MULTICAST_PROTOCOL,
+    DELIVERED_VIA_RELAY
+)]
+pub struct CausalWaitingSettings {
+    /// Underlying multicast protocol.
+    #[setting(name = "over", default = Eager)]
+    multicast: MulticastKind,
+}
+
+impl ProtocolSpec for CausalWaitingSettings {
+    const INFO: ProtocolInfo = ProtocolInfo {
+        name: "CausalMulticast",
+        description: "causal multicast with vector clocks",
+        messages: MessageComplexity::Exact(COSTS),
+        source: "CGR 3.15",
+        layers: &["CausalWaiting", MULTICAST_LAYER],
+        ..ProtocolInfo::DEFAULT
+    };
+    type Port = MulticastPort<Text, CausalOrder>;
+    type Message = AnyMulticastMessage<VectorClockMessage<Text>>;
+    type Links = Reliable;
+
+    fn fault_assumptions(&self, nodes: u32) -> FaultAssumptions {
+        self.multicast.fault_tolerance(nodes).into()
+    }
+
+    fn layers(self, _: NodeId) -> impl Layers<Self> {
+        CausalWaiting::<_, Reliable>::new().over(AnyMulticast::new(self.multicast))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use kernel::test_harness::TestHarness;
+
+    type Layer = CausalWaiting<char, Reliable>;
+
+    fn data(
+        origin: u32,
+        vector_clock: [u32; 3],
+        payload: char,
+    ) -> Deliver<VectorClockMessage<char>> {
+        Deliver {
+            origin: NodeId(origin),
+            payload: VectorClockMessage {
+                vector_clock: vector_clock.into(),
+                payload,
+            },
+        }
+    }
+
+    fn deliver_effect(origin: u32, payload: char) -> Effect<Layer> {
+        Effect::Indicate(Deliver {
+            origin: NodeId(origin),
+            payload,
+        })
+    }
+
+    /// CRB5 (causal delivery): node 2's reply `a` arrives before the message `q` from node 1 that it depends on.
+    #[test]
+    fn holds_back_until_predecessors_are_delivered() {
+        let mut harness = TestHarness::new(Layer::new());
+        harness.boot();
+        assert_eq!(harness.indication(data(2, [0, 1, 0], 'a')).effects(), []);
+        assert_eq!(harness.marks(), ["causal_waited"]);
+        assert_eq!(
+            harness.indication(data(1, [0, 0, 0], 'q')).effects(),
+            [deliver_effect(1, 'q'), deliver_effect(2, 'a')]
+        );
+    }
+
+    #[test]
+    fn delivers_concurrent_messages_immediately() {
+        let mut harness = TestHarness::new(Layer::new());
+        harness.boot();
+        for origin in [2, 1] {
+            assert_eq!(
+                harness.indication(data(origin, [0; 3], 'x')).effects(),
+                [deliver_effect(origin, 'x')]
+            );
+        }
+    }
+
+    /// The vector clock counts local messages when they are multicast, and remote messages when they are delivered.
+    #[test]
+    fn multicast_carries_vector_clock() {
+        let mut harness = TestHarness::new(Layer::new());
+        harness.boot().indication(data(1, [0; 3], 'x')).effects();
+        for vector_clock in [[0, 1, 0], [1, 1, 0]] {
+            let vector_clock = vector_clock.into();
+            let payload = 'y';
+            assert_eq!(
+                harness.request(Multicast(payload)).effects(),
+                [Effect::Request(Multicast(VectorClockMessage {
+                    vector_clock,
+                    payload
+                }))]
+            );
+        }
+    }
+
+    #[test]
+    fn rejects_invalid_vector_clocks() {
+        let mut harness = TestHarness::new(Layer::new());
+        harness.boot().indication(data(1, [0; 3], 'x')).effects();
+        let too_short = Deliver {
+            origin: NodeId(1),
+            payload: VectorClockMessage {
+                vector_clock: [0].into(),
+                payload: 'z',
+            },
+        };
+        for invalid in [too_short, data(1, [0; 3], 'x'), data(7, [0; 3], 'z')] {
+            assert_eq!(harness.indication(invalid).effects(), []);
+            assert_eq!(harness.marks(), ["causal_vector_rejected"]);
+        }
+    }
+}

@@ -1,0 +1,118 @@
+//! The `consistency` property (BCB4).
+
+use alloc::collections::BTreeMap;
+use alloc::format;
+use alloc::vec;
+
+use kernel::id::NodeId;
+use kernel::port::Payload;
+use kernel::property::{Checker, Moment, Observation, Violation, always};
+use kernel::summary::summary;
+
+use super::common::Port;
+use super::message_table::DeliveryCounts;
+use crate::port::Deliver;
+
+/// Checks that no two correct processes deliver different messages for the same multicast.
+///
+/// Cachin, Guerraoui and Rodrigues use a separate instance for each multicast. The port has no instance IDs, so this
+/// checker counts payloads instead. The number of distinct payloads that correct processes deliver from a sender must
+/// not exceed the number of that sender's multicasts so far. If the sender has not multicast anything, one payload is
+/// allowed.
+///
+/// The check is sound: a consistent run has at most one payload per multicast. It is not complete: it misses a sender
+/// that equivocates in one multicast and uses one of the conflicting payloads for the next.
+///
+/// The checker counts one multicast per `Multicast` request, even if the sender is Byzantine. A Byzantine sender may
+/// replace the requested payloads. If it starts additional multicasts, their payloads exceed the limit and are reported
+/// as equivocation.
+///
+/// A delivery counts even if the process crashes later, because the same run without that crash would be inconsistent.
+/// When a process becomes Byzantine, its earlier deliveries are discarded. The property is checked on every prefix of
+/// the run, so a later fault does not undo a violation.
+pub(super) fn consistency<P: Payload>(nodes: u32) -> impl Checker<Port<P>> {
+    let origins = BTreeMap::<NodeId, OriginRecord<P>>::new();
+    always::<Port<P>, _>("delivery", origins, move |origins, cx, observation| {
+        match *observation {
+            Observation::Requested(node, _) => {
+                origins.entry(node).or_default().multicast_count += 1
+            }
+            Observation::Byzantine(node) => {
+                for record in origins.values_mut() {
+                    record.delivered.retain(|_, counts| {
+                        counts.remove(node);
+                        counts.first().is_some()
+                    });
+                }
+            }
+            Observation::Indicated(node, Deliver { origin, payload })
+                if cx.failures.is_correct(node) =>
+            {
+                cx.count();
+                let record = origins.entry(*origin).or_default();
+                if let Some(counts) = record.delivered.get_mut(payload) {
+                    counts.add(node, nodes);
+                    return Ok(());
+                }
+                if record.delivered.len() >= record.multicast_count.max(1) {
+                    return Err(record.violation(cx.moment, node, *origin, payload));
+                }
+                let counts = record.delivered.entry(payload.clone()).or_default();
+                counts.add(node, nodes);
+            }
+            _ => (),
+        }
+        Ok(())
+    })
+}
+
+/// The multicast count and the delivered payloads of one sender.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+struct OriginRecord<P> {
+    multicast_count: usize,
+    /// The processes that delivered each payload, stored as one bit per process.
+    delivered: BTreeMap<P, DeliveryCounts>,
+}
+
+impl<P> Default for OriginRecord<P> {
+    fn default() -> Self {
+        OriginRecord {
+            multicast_count: 0,
+            delivered: BTreeMap::new(),
+        }
+    }
+}
+
+impl<P: Payload> OriginRecord<P> {
+    /// Builds the violation for `node`, which delivered one distinct payload too many.
+    fn violation(&self, moment: Moment, node: NodeId, origin: NodeId, payload: &P) -> Violation {
+        let mut description = format!(
+            "node {} delivered {} from node {}",
+            node.0,
+            summary(payload),
+            origin.0
+        );
+        let mut nodes = vec![node];
+        let other = self
+            .delivered
+            .iter()
+            .find_map(|(other, counts)| Some((other, counts.first()?)));
+        if let Some((other, other_node)) = other {
+            description.push_str(&format!(
+                " and node {} delivered {}",
+                other_node.0,
+                summary(other)
+            ));
+            if other_node != node {
+                nodes.push(other_node);
+            }
+        }
+        let suffix = match self.multicast_count {
+            0 => "nothing",
+            1 => "only once",
+            _ => "fewer messages than that",
+        };
+        description.push_str(&format!(", but node {} multicast {suffix}", origin.0));
+        Violation::new(moment, &nodes, description)
+    }
+}

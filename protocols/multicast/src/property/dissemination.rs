@@ -1,0 +1,146 @@
+//! Dissemination metrics. Epidemic protocols occasionally miss some processes, and these metrics measure how many.
+
+use alloc::vec;
+use alloc::vec::Vec;
+
+use kernel::port::{Guarantee, Payload};
+use kernel::property::{
+    CheckResult, MeasuredValue, Measurement, Metric, Moment, Observation, Property, RunEnd,
+    Violation, Windowing,
+};
+use kernel::time::{SimDuration, SimTime};
+
+use super::message_table::MessageTable;
+use crate::port::MulticastPort;
+
+/// An observer that measures how far multicasts spread. It stores one bit per message and process.
+///
+/// A delivery is *expected* at every process that is correct at the end of the run and was a member at the time of the
+/// multicast.
+///
+/// * `delivery_ratio` is the fraction of the expected deliveries that happened.
+/// * `residue` is the remaining fraction. For a single multicast, it is the fraction of processes that are still
+///   susceptible.
+/// * `atomicity` is 1 if all expected deliveries happened, and 0 otherwise. Its mean over many runs is the probability
+///   that a multicast reaches every process.
+/// * `rounds` is the number of rounds that began after the first multicast, up to the round of the last delivery.
+/// * `throughput` is the number of expected deliveries that happened, per second.
+///
+/// If a metric is limited to a time window, a delivery is instead expected at every process that was correct at the
+/// time of the multicast. Only multicasts within the window count.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct Dissemination<P> {
+    table: MessageTable<P>,
+    period: Option<SimDuration>,
+    first_multicast: Option<SimTime>,
+    last_delivery: Option<SimTime>,
+    /// The running total of expected deliveries, based on the processes that were correct at each multicast.
+    expected: u64,
+    delivered: u64,
+}
+
+impl<P: Payload> Dissemination<P> {
+    /// The metrics that this observer reports.
+    pub const METRICS: &'static [Metric] = &[
+        Metric::fraction(
+            "delivery_ratio",
+            "fraction of the expected deliveries (each message at each correct node) that happened",
+        ),
+        Metric::fraction(
+            "residue",
+            "fraction of the expected deliveries that never happened: the nodes that are still susceptible",
+        ),
+        Metric::fraction(
+            "atomicity",
+            "1 if every correct node delivered every message, otherwise 0; its mean over runs is the probability of atomic delivery",
+        )
+        .with_windowing(Windowing::WholeRun),
+        Metric::number(
+            "rounds",
+            "rounds from the first multicast to the last delivery, or communication steps if the protocol has no rounds",
+        )
+        .with_windowing(Windowing::WholeRun),
+        Metric::per_second(
+            "throughput",
+            "expected deliveries that happened, per second of virtual time",
+        ),
+    ];
+
+    /// Creates an observer for a group of `nodes` processes. `period` is the duration of a round, if the protocol has
+    /// rounds.
+    #[must_use]
+    pub fn new(nodes: u32, period: Option<SimDuration>) -> Self {
+        Dissemination {
+            table: MessageTable::new(nodes),
+            period: period.filter(|period| *period > SimDuration::ZERO),
+            first_multicast: None,
+            last_delivery: None,
+            expected: 0,
+            delivered: 0,
+        }
+    }
+
+    /// Returns the number of expected deliveries at correct processes, and the number of those that happened.
+    fn expected_and_delivered(&self) -> (u64, u64) {
+        let records = self.table.records.values();
+        let multicast = records.filter_map(|record| Some((record, record.last_multicast?.0)));
+        let (mut expected, mut delivered) = (0, 0);
+        for (record, multicast) in multicast {
+            for node in self.table.correct_members_since(multicast) {
+                expected += u64::from(record.multicast_count);
+                delivered += u64::from(record.delivery_count(node).min(record.multicast_count));
+            }
+        }
+        (expected, delivered)
+    }
+
+    fn rounds(&self) -> Option<Measurement> {
+        let round = |at: SimTime| Some(at.as_nanos() / self.period?.as_nanos());
+        let rounds = round(self.last_delivery?)?.saturating_sub(round(self.first_multicast?)?);
+        Some(Measurement::count("rounds", rounds))
+    }
+}
+
+impl<P: Payload, G: Guarantee> Property<MulticastPort<P, G>> for Dissemination<P> {
+    fn observe(
+        &mut self,
+        moment: Moment,
+        observation: &Observation<'_, MulticastPort<P, G>>,
+    ) -> Result<(), Violation> {
+        if let Observation::Requested(..) = observation {
+            self.first_multicast.get_or_insert(moment.at);
+            self.expected += self.table.correct().count() as u64;
+        }
+        if let Some((record, times)) = self.table.observe(moment, observation)
+            && times <= record.multicast_count
+        {
+            self.last_delivery = Some(moment.at);
+            self.delivered += 1;
+        }
+        Ok(())
+    }
+
+    fn finish(&mut self, end: &RunEnd) -> CheckResult {
+        let (expected, delivered) = self.expected_and_delivered();
+        if expected == 0 {
+            return CheckResult::Measured(Vec::new());
+        }
+        let ratio = |name, numerator, so_far| Measurement {
+            name,
+            value: MeasuredValue::RatioOverCorrect {
+                numerator,
+                denominator: expected,
+                cumulative: (so_far, self.expected),
+            },
+        };
+        let undelivered = self.expected.saturating_sub(self.delivered);
+        let mut measurements = vec![
+            ratio("delivery_ratio", delivered, self.delivered),
+            ratio("residue", expected - delivered, undelivered),
+            Measurement::count("atomicity", u64::from(delivered == expected)),
+        ];
+        measurements.extend(self.rounds());
+        measurements.extend(Measurement::per_second("throughput", delivered, end));
+        CheckResult::Measured(measurements)
+    }
+}

@@ -1,0 +1,41 @@
+//! The `no_creation` (BEB3, RB3, URB3) and `integrity` (BCB3, BRB3) properties.
+
+use alloc::collections::BTreeSet;
+use alloc::format;
+
+use kernel::id::NodeId;
+use kernel::port::Payload;
+use kernel::property::{Checker, Observation, always};
+use kernel::summary::summary;
+
+use super::common::Port;
+use crate::port::{Deliver, Multicast};
+
+/// Checks that if a process delivers a message with sender p, then p previously multicast that message.
+///
+/// A delivery is ignored if the sender or the receiver is Byzantine, because the Byzantine version of the property
+/// (integrity) applies only to correct senders and receivers.
+pub(super) fn no_creation<P: Payload>() -> impl Checker<Port<P>> {
+    let multicasts = BTreeSet::<(NodeId, P)>::new();
+    always::<Port<P>, _>("delivery", multicasts, |multicasts, cx, observation| {
+        match *observation {
+            Observation::Requested(node, Multicast(payload)) => {
+                multicasts.insert((node, payload.clone()));
+            }
+            Observation::Indicated(node, Deliver { origin, payload })
+                if !cx.failures.is_untrusted(*origin) =>
+            {
+                cx.count();
+                if !multicasts.contains(&(*origin, payload.clone())) {
+                    let (receiver, payload, origin) = (node.0, summary(payload), origin.0);
+                    let description = format!(
+                        "node {receiver} delivered {payload} from node {origin}, which never multicast it"
+                    );
+                    return cx.violation(&[node], description);
+                }
+            }
+            _ => (),
+        }
+        Ok(())
+    })
+}

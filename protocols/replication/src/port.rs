@@ -1,0 +1,102 @@
+//! The register port and its consistency guarantees.
+
+use alloc::vec::Vec;
+use core::fmt;
+use core::marker::PhantomData;
+
+use kernel::prelude::*;
+use macros::payload;
+
+/// A request to write or read the register: `<r, Write | v>` or `<r, Read>`.
+#[payload]
+pub enum RegisterOperation<V> {
+    /// Writes a value. Completes with [`Reply::Wrote`].
+    #[display("Write {_0}")]
+    Write(V),
+    /// Reads the register. Completes with [`Reply::Value`].
+    Read,
+}
+
+/// An indication from a register.
+///
+/// The *content* of a register at a process is a sorted list without duplicates. The list is empty before the first
+/// write and normally holds one value. It holds several values (siblings) if the register keeps concurrent writes.
+///
+/// [`Reply::Changed`] reports every change of the content, including those from local writes. A read normally returns
+/// the local content. In a register that queries other processes before it responds, a read can return newer content.
+#[payload]
+pub enum Reply<V> {
+    /// The write of the given value completed. If the local content does not contain the value, the write had no local
+    /// effect.
+    Wrote(V),
+    /// A read completed and returned this content.
+    Value(Vec<V>),
+    /// The local content changed to these values.
+    Changed(Vec<V>),
+}
+
+impl<V: fmt::Display> fmt::Display for Reply<V> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (label, content) = match self {
+            Reply::Wrote(value) => return write!(f, "Wrote {value}"),
+            Reply::Value(content) => ("Value", content),
+            Reply::Changed(content) => ("Changed to", content),
+        };
+        f.write_str(label)?;
+        if content.is_empty() {
+            f.write_str(" nothing")?;
+        }
+        for (index, value) in content.iter().enumerate() {
+            write!(f, "{} {value}", if index == 0 { "" } else { " |" })?;
+        }
+        Ok(())
+    }
+}
+
+/// The port of a register with value type `V` and guarantee `G`.
+///
+/// # Examples
+///
+/// ```
+/// use replication::{RegisterOperation, Register, Reply};
+/// use kernel::prelude::*;
+///
+/// let request: Req<Register<u32>> = RegisterOperation::Write(7);
+/// assert_eq!(request.to_string(), "Write 7");
+///
+/// // After concurrent writes, a read can return several siblings.
+/// let reply: Ind<Register<u32>> = Reply::Value(vec![7, 8]);
+/// assert_eq!(reply.to_string(), "Value 7 | 8");
+/// ```
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct Register<V, G = EventuallyConsistent>(PhantomData<fn() -> (V, G)>);
+
+impl<V: Payload, G: Guarantee> Port for Register<V, G> {
+    type Request = RegisterOperation<V>;
+    type Indication = Reply<V>;
+}
+
+/// Eventual consistency: once writes stop, all replicas converge to the same content.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct EventuallyConsistent;
+
+/// A multi-writer, multi-reader atomic register, CGR module 4.3: reads and writes are linearizable.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct Atomic;
+
+impl Guarantee for EventuallyConsistent {}
+impl Guarantee for Atomic {}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use alloc::string::ToString;
+    use alloc::vec;
+
+    #[test]
+    fn display_lists_all_siblings() {
+        assert_eq!(RegisterOperation::Write(7).to_string(), "Write 7");
+        assert_eq!(Reply::<u8>::Value(vec![]).to_string(), "Value nothing");
+        assert_eq!(Reply::Changed(vec![7, 8]).to_string(), "Changed to 7 | 8");
+    }
+}

@@ -1,0 +1,94 @@
+//! A replicated counter and an observed-remove set (Burckhardt et al. 2014).
+
+use std::collections::BTreeSet;
+
+use kernel::property::PropertyInfo;
+use replication::crdt::{CrdtUpdate, ReplicaView};
+use scenarios::run::EncodedObservation;
+
+use crate::reference::history::*;
+
+/// Returns whether all version vectors are sorted.
+pub fn is_well_formed(h: &History) -> bool {
+    let views = h.all_indications::<ReplicaView>();
+    views.iter().all(|view| view.value.version.is_well_formed())
+}
+
+pub fn check(h: &History, info: &PropertyInfo) -> Option<Verdict> {
+    let (updates, views) = (h.requests::<CrdtUpdate>(), h.indications::<ReplicaView>());
+    let last_view = |node, index| {
+        events_before(&views, index)
+            .iter()
+            .rfind(|view| view.node == node)
+    };
+    // The number of updates of `origin` that were visible to `update`.
+    let observed = |update: &Event<CrdtUpdate>, origin| {
+        last_view(update.node, update.index).map_or(0, |view| view.value.version.get(origin))
+    };
+    let number = |update: &Event<CrdtUpdate>| observed(update, update.node);
+    let included = |view: &Event<ReplicaView>| {
+        let earlier = events_before(&updates, view.index);
+        let is_lost = |update: &Event<CrdtUpdate>| {
+            let mut later = earlier
+                .iter()
+                .filter(|e| e.node == update.node && e.index > update.index);
+            later.any(|e| number(e) == number(update))
+        };
+        let is_included =
+            |e: &&Event<CrdtUpdate>| number(e) < view.value.version.get(e.node) && !is_lost(e);
+        earlier.iter().filter(is_included).collect::<Vec<_>>()
+    };
+    let trusted = views.iter().filter(|view| {
+        let is_trusted =
+            |node| view.value.version.get(node) == 0 || !h.is_byzantine(node, view.index);
+        h.nodes().into_iter().all(is_trusted)
+    });
+    Some(match info.name {
+        "exact_count" => always(trusted, |view| {
+            let amounts = included(view).into_iter().map(|update| match update.value {
+                CrdtUpdate::Increment(amount) => i64::from(amount),
+                CrdtUpdate::Decrement(amount) => -i64::from(amount),
+                _ => 0,
+            });
+            view.value.counter == amounts.sum::<i64>()
+        }),
+        "add_wins" => always(trusted, |view| {
+            let included = included(view);
+            let surviving = included.iter().filter_map(|add| {
+                let CrdtUpdate::Add(element) = &add.value else {
+                    return None;
+                };
+                let mut removals = included
+                    .iter()
+                    .filter(|e| e.value == CrdtUpdate::Remove(element.clone()));
+                (!removals.any(|e| observed(e, add.node) > number(add))).then(|| element.clone())
+            });
+            view.value.elements == surviving.collect::<BTreeSet<_>>()
+        }),
+        "convergence" => {
+            let Some(last_update) = updates.last() else {
+                return Some(Verdict::Holds);
+            };
+            let restarts = h
+                .nodes()
+                .into_iter()
+                .filter_map(|node| h.last_fault(EncodedObservation::Recovered, node, END));
+            let since = restarts.fold(last_update.point, Point::max);
+            let mut correct = h.nodes();
+            correct.retain(|node| h.is_correct(*node, END));
+            let value = |node| {
+                last_view(node, END)
+                    .map(|view| view.value.clone())
+                    .unwrap_or_default()
+            };
+            all(&correct, |&node| {
+                let changed = last_view(node, END).map_or(since, |view| view.point);
+                h.eventually(
+                    since.at,
+                    (value(node) == value(correct[0])).then_some(changed),
+                )
+            })
+        }
+        _ => return None,
+    })
+}

@@ -1,0 +1,192 @@
+//! RPC messages and timers.
+
+use core::fmt;
+
+use base::link::tcp::ConnectionId;
+use kernel::prelude::*;
+use macros::payload;
+
+use crate::IdempotencyKey;
+
+/// The ID of a call between one caller and its servers. All attempts of a call share the ID, and the caller uses it to
+/// match replies to calls.
+#[payload(Copy)]
+pub struct CallId {
+    /// The caller's incarnation. Sequence numbers start over after a restart.
+    pub incarnation: u32,
+    /// Sequence number of the call within the incarnation, starting at 1.
+    pub number: u32,
+}
+
+/// The result that a server returns for one attempt.
+#[payload]
+pub enum CallResult<R> {
+    /// The server executed the call, either for this attempt or for an earlier one.
+    Success(R),
+    /// The server is overloaded and did not execute this copy of the request.
+    Rejected,
+    /// The outcome is unknown, because the server has discarded any completion record of the call.
+    Expired,
+    /// The outcome is unknown, because a backend did not reply or the replica lost leadership.
+    Unknown,
+    /// This replica is not the leader and did not execute the request. Contains the leader, if known.
+    NotLeader(Option<NodeId>),
+    /// The call failed, and a retry would fail as well.
+    Permanent,
+    /// The server does not have the requested endpoint.
+    Unimplemented,
+}
+
+impl<R: fmt::Display> fmt::Display for CallResult<R> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            CallResult::Success(reply) => reply.fmt(f),
+            CallResult::Rejected => f.write_str("rejected"),
+            CallResult::Expired => f.write_str("expired"),
+            CallResult::Unknown => f.write_str("unknown"),
+            CallResult::Permanent => f.write_str("permanent error"),
+            CallResult::Unimplemented => f.write_str("not implemented"),
+            CallResult::NotLeader(Some(leader)) => write!(f, "redirect to {leader}"),
+            CallResult::NotLeader(None) => f.write_str("no leader"),
+        }
+    }
+}
+
+/// An attempt that is waiting for a reply from the server.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(super) struct Waiter {
+    pub(super) caller: NodeId,
+    pub(super) call_id: CallId,
+    pub(super) attempt: u32,
+    /// The connection on which the request arrived, or `None` for a datagram.
+    pub(super) connection: Option<ConnectionId>,
+}
+
+impl Waiter {
+    /// Builds the reply to this attempt.
+    pub(super) const fn reply<Q, R>(
+        &self,
+        key: IdempotencyKey,
+        result: CallResult<R>,
+    ) -> Message<Q, R> {
+        Message::Reply {
+            call_id: self.call_id,
+            attempt: self.attempt,
+            key,
+            result,
+        }
+    }
+}
+
+/// The deadline of a call, as a request carries it.
+#[payload(Copy)]
+pub enum Deadline {
+    /// The caller propagates no deadline.
+    None,
+    /// The remaining time, as in gRPC. It does not depend on clock skew, but ignores the time in transit.
+    Relative(SimDuration),
+    /// A time on the caller's wall clock. The server compares it with its own wall clock.
+    Absolute(LocalTime),
+}
+
+impl fmt::Display for Deadline {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Deadline::None => f.write_str("no deadline"),
+            Deadline::Relative(remaining) => write!(f, "deadline in {remaining}"),
+            Deadline::Absolute(at) => write!(f, "deadline at {}ns", at.as_nanos()),
+        }
+    }
+}
+
+/// A message between a caller and a server.
+#[payload]
+pub enum Message<Q, R> {
+    /// Caller to server: a request to execute an operation.
+    Request {
+        /// Call ID, echoed in the reply.
+        call_id: CallId,
+        /// Attempt number, starting at 1.
+        attempt: u32,
+        /// Idempotency key of the operation.
+        key: IdempotencyKey,
+        /// Sequence number of the client's oldest incomplete call (RIFL's `firstIncomplete`). The client no longer
+        /// needs the replies to calls with lower sequence numbers.
+        first_incomplete: u32,
+        /// The caller's deadline.
+        deadline: Deadline,
+        /// Operation to execute.
+        request: Q,
+    },
+    /// Server to caller: the reply to one attempt.
+    Reply {
+        /// Call ID of the request.
+        call_id: CallId,
+        /// Attempt number of the request.
+        attempt: u32,
+        /// Idempotency key of the operation.
+        key: IdempotencyKey,
+        /// Result of the attempt.
+        result: CallResult<R>,
+    },
+    /// Caller to server: cancels a request that the server has not started to execute.
+    Cancel {
+        /// ID of the call to cancel.
+        call_id: CallId,
+        /// Idempotency key of the operation.
+        key: IdempotencyKey,
+    },
+    /// Server to caller: one message of a streaming response. The reply ends the stream.
+    Chunk {
+        /// Call ID of the request.
+        call_id: CallId,
+        /// Attempt number of the request.
+        attempt: u32,
+        /// Idempotency key of the operation.
+        key: IdempotencyKey,
+        /// Size of the message in bytes.
+        size: u32,
+    },
+}
+
+impl<Q: fmt::Display, R: fmt::Display> fmt::Display for Message<Q, R> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Message::Request {
+                attempt,
+                key,
+                request,
+                ..
+            } => {
+                write!(f, "Request{{{key} {request}")?;
+                if *attempt > 1 {
+                    write!(f, ", attempt {attempt}")?;
+                }
+                f.write_str("}")
+            }
+            Message::Reply { key, result, .. } => write!(f, "Reply{{{key} {result}}}"),
+            Message::Chunk { key, .. } => write!(f, "Chunk{{{key}}}"),
+            Message::Cancel { key, .. } => write!(f, "Cancel{{{key}}}"),
+        }
+    }
+}
+
+/// A timer of a caller or a server.
+#[payload(Copy)]
+pub enum Timer {
+    /// Caller: an attempt of the given call timed out, or the call's deadline, backoff or hedging delay ended.
+    #[display("call {_0}")]
+    Attempt(u32),
+    /// Caller: a message of a streaming response on the given connection has been processed.
+    #[display("read, connection {_0}")]
+    Read(u32),
+    /// Client: the backoff after a conflict ended.
+    #[display("conflict backoff {_0}")]
+    ConflictBackoff(u32),
+    /// Server: the given job finished its CPU phase.
+    #[display("cpu, job {_0}")]
+    Cpu(u32),
+    /// Server: the given job's I/O completed.
+    #[display("io, job {_0}")]
+    Io(u32),
+}

@@ -1,0 +1,148 @@
+//! The at-least-once property of remote calls.
+
+use alloc::format;
+
+use kernel::property::{
+    CheckResult, Exempt, Moment, Obligations, Observation, Property, RunEnd, Violation,
+};
+use kernel::summary::summary;
+
+use super::observer::{Observer, RpcObservation};
+use crate::port::{IdempotencyKey, Rpc};
+use crate::service::Service;
+
+/// A checker for at-least-once semantics: every call that starts at a correct client is eventually executed by some
+/// server.
+///
+/// The property includes read-only requests. A call that is rejected without being executed counts as lost. If a server
+/// fans a call out to several other servers, the checker requires only the first subcall to be executed.
+///
+/// A crash cancels the pending calls of the client. Clients that are Byzantine, are excluded or have omitted a message
+/// are not checked.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(super) struct NoLostCall<S: Service> {
+    observer: Observer,
+    calls: Obligations<IdempotencyKey, S::Request>,
+    executions: u64,
+}
+
+impl<S: Service> NoLostCall<S> {
+    /// Creates a checker for any number of processes.
+    pub(super) const fn new() -> Self {
+        NoLostCall {
+            observer: Observer::new(),
+            calls: Obligations::new(),
+            executions: 0,
+        }
+    }
+}
+
+impl<S: Service> Property<Rpc<S>> for NoLostCall<S> {
+    fn observe(
+        &mut self,
+        moment: Moment,
+        observation: &Observation<'_, Rpc<S>>,
+    ) -> Result<(), Violation> {
+        self.calls.observe(moment, observation, Exempt::Faulty);
+        match self.observer.observe(moment, observation) {
+            Some(RpcObservation::Begun {
+                client,
+                key,
+                request,
+                ..
+            }) => {
+                self.calls.add(key, moment, client, request.clone());
+            }
+            Some(RpcObservation::Executed { executed, .. }) => {
+                self.executions += u64::from(self.calls.discharge(&executed.key, moment));
+            }
+            _ => (),
+        }
+        Ok(())
+    }
+
+    fn finish(&mut self, end: &RunEnd) -> CheckResult {
+        let held = CheckResult::held(self.executions, "call");
+        self.calls.finish(end, "call", held, |key, call, fate| {
+            let fate = fate.describe("was executed", "was not executed");
+            let (node, request) = (call.node.0, summary(&call.data));
+            format!("node {node} began {key} {request}, which {fate}")
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use kernel::time::SimTime;
+
+    use kernel::id::NodeId;
+
+    use super::super::harness::{Harness, all_checkers};
+    use super::*;
+    use crate::CounterReply::Value;
+    use crate::CounterRequest::{Add, Read};
+    use crate::{CallOutcome, Counter};
+
+    fn harness() -> Harness<NoLostCall<Counter>> {
+        Harness::new(NoLostCall::new())
+    }
+
+    #[test]
+    fn detects_lost_request() {
+        let mut harness = all_checkers::<Counter>();
+        let call = harness.begin(0, Read);
+        harness.end_as(call, CallOutcome::Unknown);
+        assert_eq!(harness.violated(), ["no_lost_call"]);
+    }
+
+    #[test]
+    fn reports_oldest_lost_call() {
+        let mut harness = harness();
+        let calls = [1, 2, 3].map(|by| harness.begin(0, Add(by)));
+        harness.execute(2, calls[0], Add(1), Value(1), Some(1));
+        let CheckResult::Violated(violation) = harness.finish() else {
+            panic!("two lost calls should be a violation");
+        };
+        assert_eq!(
+            violation.message,
+            "node 0 began #0.2 Add(2), which was not executed (and 1 more call)"
+        );
+        assert_eq!(violation.nodes, [NodeId(0)]);
+        assert!(
+            matches!(harness.finish_before_idle(), CheckResult::Pending(_)),
+            "the one-second deadline has not passed yet"
+        );
+    }
+
+    #[test]
+    fn a_late_call_is_lost_unless_a_fault_fired_before_the_deadline() {
+        for (fires_after, holds) in [(500, true), (1_001, false)] {
+            let mut harness = harness();
+            let call = harness.begin(0, Add(1));
+            harness.wait(fires_after);
+            let until = SimTime::from_nanos(1_500_000_000);
+            harness.observe(&Observation::Disrupted(until)).unwrap();
+            harness.wait(2_000 - fires_after);
+            harness.execute(2, call, Add(1), Value(1), Some(1));
+            assert_eq!(matches!(harness.finish(), CheckResult::Held(_)), holds);
+        }
+    }
+
+    #[test]
+    fn exempts_crashed_and_byzantine_clients() {
+        let mut harness = harness();
+        harness.begin(0, Add(1));
+        harness.begin(1, Add(1));
+        harness.observe(&Observation::Crashed(NodeId(0))).unwrap();
+        harness.observe(&Observation::Recovered(NodeId(0))).unwrap();
+        harness.observe(&Observation::Byzantine(NodeId(1))).unwrap();
+        harness.begin(1, Add(1));
+        assert_eq!(harness.finish(), CheckResult::NotExercised);
+    }
+
+    #[test]
+    fn discards_completed_calls() {
+        let mut harness = harness();
+        assert!(harness.run_many_calls(|checker| checker.calls.pending()) <= 3);
+    }
+}

@@ -1,0 +1,301 @@
+//! A replicated server. Clients see the replicas as a single server, which is available while a majority of them is up.
+//!
+//! Source: Schneider 1990 (state machine approach); Ongaro's thesis 2014, §6; Lee et al. 2015 (RIFL) for exactly-once
+//! semantics. Requires a [replicated log](consensus::replicated_log) and fair-loss links, and provides [`ServerPort`].
+//!
+//! Cost: 2 messages per call, plus the messages of the log.
+//!
+//! Fault model: the same as the log's. A replica persists nothing itself and rebuilds its state from the log after a
+//! restart.
+//!
+//! The leader appends each write to the log. Every replica applies the write and stores its completion record in the
+//! same step, so a later leader recognizes retries. If a call appears in the log twice, the second entry has no effect.
+//! Reads are not logged: the leader waits until the log confirms that a read is safe. Followers redirect clients to the
+//! leader.
+//!
+//! The leader reports each effect when it applies the write. After a leader change, the new leader may report the same
+//! effect again.
+
+use alloc::collections::BTreeMap;
+use core::marker::PhantomData;
+
+use consensus::replicated_log::{LogIndication, LogRequest, ReplicatedLog};
+use kernel::prelude::*;
+use kernel::wire;
+
+use super::message::{CallResult, Message, Waiter};
+use super::server_state::{
+    CallStatus, CommitRecord, DedupRetention, ExpiryCutoff, LateRetry, ServerState,
+};
+use crate::{EffectNumber, Executed, IdempotencyKey, ServerPort, Service};
+
+/// One replica of a server for the service `S`, over links with the guarantee `Q`.
+///
+/// Records the marks `duplicate_suppressed`, `key_expired`, `load_shed` and `rpc_message_rejected`, as a [single
+/// server](super::Server) does. Records `call_redirected` when it redirects a call because it is not the leader.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct ReplicatedServer<S: Service, Q> {
+    /// Retention of completion records. If `None`, duplicate requests are executed again.
+    retention: Option<DedupRetention>,
+    /// Number of log entries between snapshots.
+    snapshot_interval: u64,
+    state: ServerState<S>,
+    /// Index of the last log entry in the snapshot.
+    snapshot_index: u64,
+    leader: Option<NodeId>,
+    is_leader: bool,
+    /// Writes that were appended to the log and are waiting for their commit.
+    pending_writes: BTreeMap<IdempotencyKey, Waiter>,
+    /// Reads that are waiting for the log to confirm that they are safe to serve, by read ID.
+    pending_reads: BTreeMap<u32, PendingRead<S::Request>>,
+    /// ID of the most recent read request to the log.
+    last_read_id: u32,
+    link: PhantomData<fn() -> Q>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+struct PendingRead<Q> {
+    waiter: Waiter,
+    key: IdempotencyKey,
+    request: Q,
+}
+
+impl<S: Service, Q> ReplicatedServer<S, Q> {
+    /// Creates a replica that takes a snapshot and compacts the log every `snapshot_interval` entries.
+    #[must_use]
+    pub fn new(retention: Option<DedupRetention>, snapshot_interval: u64) -> Self {
+        ReplicatedServer {
+            retention,
+            snapshot_interval,
+            state: ServerState::default(),
+            snapshot_index: 0,
+            leader: None,
+            is_leader: false,
+            pending_writes: BTreeMap::new(),
+            pending_reads: BTreeMap::new(),
+            last_read_id: 0,
+            link: PhantomData,
+        }
+    }
+}
+
+impl<S: Service, Q: AtLeast<FairLoss>> Protocol for ReplicatedServer<S, Q> {
+    type Offers = ServerPort<S>;
+    type Needs =
+        EitherPort<ReplicatedLog<CommitRecord<S::Request>>, Link<Message<S::Request, S::Reply>, Q>>;
+    type Timer = Never;
+    type Disk = ();
+
+    fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
+        match event {
+            Event::Boot(_) => (),
+            Event::Request(never) => match never {},
+            Event::Timer(never) => match never {},
+            Event::Indication(Either::Left(indication)) => match indication {
+                LogIndication::Leader { leader, .. } => self.on_leader(leader, fx),
+                LogIndication::Committed { index, command } => {
+                    self.on_committed(index, command, fx)
+                }
+                LogIndication::Restored { index, state } => self.on_restored(index, &state, fx),
+                LogIndication::Readable(read_id) => self.on_readable(read_id, fx),
+            },
+            Event::Indication(Either::Right(Arrival { from, msg })) => match msg {
+                Message::Request {
+                    call_id,
+                    attempt,
+                    key,
+                    first_incomplete,
+                    request,
+                    ..
+                } if key.client == from => {
+                    let waiter = Waiter {
+                        caller: from,
+                        call_id,
+                        attempt,
+                        connection: None,
+                    };
+                    self.on_request(waiter, key, first_incomplete, request, fx);
+                }
+                _ => fx.mark("rpc_message_rejected"),
+            },
+        }
+    }
+}
+
+/// Client requests.
+impl<S: Service, Q: AtLeast<FairLoss>> ReplicatedServer<S, Q> {
+    fn on_request(
+        &mut self,
+        waiter: Waiter,
+        key: IdempotencyKey,
+        first_incomplete: u32,
+        request: S::Request,
+        fx: &mut impl Effects<Self>,
+    ) {
+        if !self.is_leader {
+            fx.mark("call_redirected");
+            return reply(waiter, key, CallResult::NotLeader(self.leader), fx);
+        }
+        if S::is_read_only(&request) {
+            self.last_read_id += 1;
+            let read = PendingRead {
+                waiter,
+                key,
+                request,
+            };
+            self.pending_reads.insert(self.last_read_id, read);
+            return fx.request(Either::Left(LogRequest::Read(self.last_read_id)));
+        }
+        let now = fx.now();
+        let cutoff = self.cutoff(now);
+        if let Some(result) = self.check_duplicate(&key, &cutoff, fx) {
+            return reply(waiter, key, result, fx);
+        }
+        if self.pending_writes.insert(key, waiter).is_some() {
+            return fx.mark("duplicate_suppressed");
+        }
+        let commit = CommitRecord {
+            key,
+            request,
+            executed_at: now,
+            store_reply: self.retention.is_some(),
+            first_incomplete,
+            cutoff,
+        };
+        fx.request(Either::Left(LogRequest::Append(commit)));
+    }
+
+    fn cutoff(&self, now: LocalTime) -> ExpiryCutoff {
+        let no_retention = DedupRetention {
+            ttl: SimDuration::ZERO,
+            max_per_client: 0,
+            late_retry: LateRetry::New,
+        };
+        self.retention.unwrap_or(no_retention).cutoff(now)
+    }
+
+    /// Returns the result for a duplicate of an executed call, or `None` if the call is new.
+    fn check_duplicate(
+        &self,
+        key: &IdempotencyKey,
+        cutoff: &ExpiryCutoff,
+        fx: &mut impl Effects<Self>,
+    ) -> Option<CallResult<S::Reply>> {
+        self.retention?;
+        let (mark, result) = match self.state.status(key, cutoff) {
+            CallStatus::New => return None,
+            CallStatus::Executed(reply) => ("duplicate_suppressed", CallResult::Success(reply)),
+            CallStatus::Expired => ("key_expired", CallResult::Expired),
+        };
+        fx.mark(mark);
+        Some(result)
+    }
+}
+
+/// Indications from the replicated log.
+impl<S: Service, Q: AtLeast<FairLoss>> ReplicatedServer<S, Q> {
+    /// Handles a leader change. If this replica is no longer the leader, it responds to its pending writes with
+    /// `CallResult::Unknown` and redirects its pending reads.
+    fn on_leader(&mut self, leader: Option<NodeId>, fx: &mut impl Effects<Self>) {
+        self.is_leader = leader == Some(fx.me());
+        self.leader = leader;
+        if self.is_leader {
+            return;
+        }
+        for (key, waiter) in core::mem::take(&mut self.pending_writes) {
+            reply(waiter, key, CallResult::Unknown, fx);
+        }
+        for PendingRead { waiter, key, .. } in
+            core::mem::take(&mut self.pending_reads).into_values()
+        {
+            reply(waiter, key, CallResult::NotLeader(leader), fx);
+        }
+    }
+
+    fn on_committed(
+        &mut self,
+        index: u64,
+        commit: CommitRecord<S::Request>,
+        fx: &mut impl Effects<Self>,
+    ) {
+        let key = commit.key;
+        let duplicate = self.check_duplicate(&key, &commit.cutoff, fx);
+        let result = match duplicate.or_else(|| self.reject_if_full(&commit, fx)) {
+            Some(result) => result,
+            None => {
+                let executed = self.state.commit(commit);
+                let result = CallResult::Success(executed.reply.clone());
+                if self.is_leader {
+                    fx.indicate(Executed {
+                        effect: executed.effect.map(EffectNumber::into_shared),
+                        ..executed
+                    });
+                }
+                result
+            }
+        };
+        if let Some(waiter) = self.pending_writes.remove(&key) {
+            reply(waiter, key, result, fx);
+        }
+        if index.saturating_sub(self.snapshot_index) >= self.snapshot_interval {
+            self.snapshot_index = index;
+            let (last_index, state) = (index, wire::encode(&self.state));
+            fx.request(Either::Left(LogRequest::Compact { last_index, state }));
+        }
+    }
+
+    /// Rejects a call if its client has reached the limit on completion records. This check runs when the entry is
+    /// applied, so that all replicas reach the same decision.
+    fn reject_if_full(
+        &mut self,
+        commit: &CommitRecord<S::Request>,
+        fx: &mut impl Effects<Self>,
+    ) -> Option<CallResult<S::Reply>> {
+        let max_per_client = self.retention?.max_per_client;
+        if self.state.has_capacity(commit, max_per_client) {
+            return None;
+        }
+        fx.mark("load_shed");
+        Some(CallResult::Rejected)
+    }
+
+    fn on_restored(&mut self, index: u64, state: &[u8], fx: &mut impl Effects<Self>) {
+        match wire::decode(state) {
+            Some(state) => {
+                self.state = state;
+                self.snapshot_index = index;
+            }
+            None => fx.mark("rpc_message_rejected"),
+        }
+    }
+
+    fn on_readable(&mut self, read_id: u32, fx: &mut impl Effects<Self>) {
+        let Some(read) = self.pending_reads.remove(&read_id) else {
+            return;
+        };
+        let PendingRead {
+            waiter,
+            key,
+            request,
+        } = read;
+        let result = self.state.read(&request, fx.now());
+        fx.indicate(Executed {
+            key,
+            request,
+            reply: result.clone(),
+            effect: None,
+        });
+        reply(waiter, key, CallResult::Success(result), fx);
+    }
+}
+
+fn reply<S: Service, Q: AtLeast<FairLoss>>(
+    waiter: Waiter,
+    key: IdempotencyKey,
+    result: CallResult<S::Reply>,
+    fx: &mut impl Effects<ReplicatedServer<S, Q>>,
+) {
+    let to = waiter.caller.into();
+    let msg = waiter.reply(key, result);
+    fx.request(Either::Right(Transmit { to, msg }));
+}

@@ -1,0 +1,323 @@
+//! The state of a server: the service state and a completion record for each executed call.
+//!
+//! Source: Lee et al. 2015 (RIFL), §3. The server stores each reply atomically with the state change and keeps the
+//! reply until the client acknowledges it. Three mechanisms bound the number of records:
+//! * Each client sends a watermark, and the server discards the records below it.
+//! * The server rejects the calls of a client that has reached its record limit.
+//! * Records have a time to live (TTL).
+//!
+//! If the server discards an unacknowledged record, it raises the client's watermark past that record. The server then
+//! responds to a late retry with [`CallResult::Expired`](super::message::CallResult::Expired) and never executes the
+//! call again.
+
+use alloc::collections::BTreeMap;
+
+use base::MAX_COUNT;
+use kernel::prelude::*;
+use macros::payload;
+use serde::{Deserialize, Serialize};
+
+use super::policy::EXECUTION_PROPERTIES;
+use crate::{EffectNumber, Executed, IdempotencyKey, Service};
+
+/// The data that a server persists across crashes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
+pub enum Storage {
+    /// The service state and the completion records, in one atomic write.
+    Durable,
+    /// Only the service state, without the completion records. This setting demonstrates duplicate execution after a
+    /// crash.
+    VolatileTable,
+    /// Nothing is persisted.
+    Volatile,
+}
+
+/// Limits on the age and number of the completion records that a server keeps for deduplication.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
+pub struct DedupRetention {
+    /// Retention time of a cached reply, on the server's wall clock.
+    #[setting(default = "60s", positive, vary = ["100ms", "1s"], forfeits = EXECUTION_PROPERTIES)]
+    pub ttl: SimDuration,
+    /// Maximum number of cached replies per client; further calls are rejected.
+    #[setting(name = "table", default = 1024, range = 1..=MAX_COUNT, vary = [1, 2])]
+    #[setting(forfeits = EXECUTION_PROPERTIES)]
+    pub max_per_client: u32,
+    /// Handling of a retry whose cached reply has expired: respond with Expired, or execute it as a new call.
+    #[setting(name = "on_expiry", default = Expire)]
+    pub late_retry: LateRetry,
+}
+
+/// The handling of a retry whose completion record has expired.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
+pub enum LateRetry {
+    /// The server replies that the call has expired.
+    #[setting(name = "Expire")]
+    Expired,
+    /// The server executes the retry as a new call. This is deliberately incorrect and demonstrates duplicate
+    /// execution.
+    #[setting(name = "Forget")]
+    New,
+}
+
+/// One state change, which is applied identically in memory and on disk.
+#[payload]
+#[display("Commit{{{key} {request}{}}}", if *store_reply { " with reply" } else { "" })]
+pub struct CommitRecord<Q> {
+    /// Idempotency key of the call.
+    pub key: IdempotencyKey,
+    /// Operation to execute.
+    pub request: Q,
+    /// Execution time, on the server's wall clock.
+    pub executed_at: LocalTime,
+    /// Whether to store a completion record.
+    pub store_reply: bool,
+    /// The client's watermark. The client no longer needs the replies to calls with lower sequence numbers.
+    pub first_incomplete: u32,
+    /// Expiry cutoff for existing completion records.
+    pub cutoff: ExpiryCutoff,
+}
+
+/// The cutoff time for completion records, and how to handle retries of calls whose records are older.
+#[payload(Copy)]
+pub struct ExpiryCutoff {
+    /// Execution time of the oldest records to keep. Earlier records are discarded.
+    pub keep_since: LocalTime,
+    /// Whether a retry is reported as expired if its record was discarded. If `false`, the retry is treated as a new
+    /// call.
+    pub report_expired: bool,
+}
+
+impl DedupRetention {
+    /// Returns the expiry cutoff at the wall-clock time `now`.
+    #[must_use]
+    pub fn cutoff(&self, now: LocalTime) -> ExpiryCutoff {
+        let ttl = i64::try_from(self.ttl.as_nanos()).unwrap_or(i64::MAX);
+        ExpiryCutoff {
+            keep_since: LocalTime::from_nanos(now.as_nanos().saturating_sub(ttl)),
+            report_expired: self.late_retry == LateRetry::Expired,
+        }
+    }
+}
+
+/// The state of a service and the completion records of its calls. A server keeps one copy in memory and one on disk.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(bound = "")]
+pub struct ServerState<S: Service> {
+    state: S::State,
+    /// Number of state changes so far.
+    effect_count: u64,
+    /// The most recent state change.
+    last_executed: Option<Executed<S::Request, S::Reply>>,
+    clients: BTreeMap<NodeId, Session<S::Reply>>,
+}
+
+// A derived implementation would add an unnecessary `S: Default` bound.
+impl<S: Service> Default for ServerState<S> {
+    fn default() -> Self {
+        ServerState {
+            state: S::State::default(),
+            effect_count: 0,
+            last_executed: None,
+            clients: BTreeMap::new(),
+        }
+    }
+}
+
+/// The completion records of one client.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+struct Session<R> {
+    /// The client's latest known incarnation. Records of earlier incarnations are discarded.
+    incarnation: u32,
+    /// The client's watermark. Records with lower sequence numbers are discarded.
+    watermark: u32,
+    /// Completion records, keyed by the call's sequence number and subcall number.
+    records: BTreeMap<(u32, u32), CompletionRecord<R>>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+struct CompletionRecord<R> {
+    reply: R,
+    executed_at: LocalTime,
+}
+
+/// The status of a call according to the completion records.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub enum CallStatus<R> {
+    /// The call has not been executed.
+    New,
+    /// The call was executed and produced the given reply.
+    Executed(R),
+    /// The call's record may have been discarded.
+    Expired,
+}
+
+impl<S: Service> ServerState<S> {
+    /// Looks up whether the call with the idempotency key `key` has been executed.
+    #[must_use]
+    pub fn status(&self, key: &IdempotencyKey, cutoff: &ExpiryCutoff) -> CallStatus<S::Reply> {
+        let Some(session) = self.clients.get(&key.client) else {
+            return CallStatus::New;
+        };
+        if key.incarnation != session.incarnation {
+            return match key.incarnation > session.incarnation {
+                true => CallStatus::New,
+                false => CallStatus::Expired,
+            };
+        }
+        match session.records.get(&(key.seq, key.subcall)) {
+            Some(record) if record.executed_at >= cutoff.keep_since => {
+                CallStatus::Executed(record.reply.clone())
+            }
+            Some(_) if cutoff.report_expired => CallStatus::Expired,
+            Some(_) => CallStatus::New,
+            None if key.seq < session.watermark => CallStatus::Expired,
+            None => CallStatus::New,
+        }
+    }
+
+    /// Discards a client's records with sequence numbers below `watermark`, because the client has received those
+    /// replies.
+    pub fn acknowledge(&mut self, key: &IdempotencyKey, watermark: u32) {
+        let session = self.session(key);
+        if key.incarnation == session.incarnation {
+            session.raise_watermark(watermark);
+        }
+    }
+
+    /// Executes a read-only call.
+    pub fn read(&mut self, request: &S::Request, now: LocalTime) -> S::Reply {
+        S::apply(&mut self.state, request, now)
+    }
+
+    /// Applies a state change and, if requested, stores its completion record.
+    pub fn commit(&mut self, commit: CommitRecord<S::Request>) -> Executed<S::Request, S::Reply> {
+        let reply = S::apply(&mut self.state, &commit.request, commit.executed_at);
+        self.effect_count += 1;
+        self.collect_garbage(&commit);
+        if commit.store_reply {
+            let (key, executed_at, reply) = (&commit.key, commit.executed_at, reply.clone());
+            let session = self.session(key);
+            if key.incarnation == session.incarnation {
+                let record = CompletionRecord { reply, executed_at };
+                session.records.insert((key.seq, key.subcall), record);
+            }
+        }
+        let executed = Executed {
+            key: commit.key,
+            request: commit.request,
+            reply,
+            effect: Some(EffectNumber::Local(self.effect_count)),
+        };
+        self.last_executed = Some(executed.clone());
+        executed
+    }
+
+    /// Returns the state of the service.
+    #[must_use]
+    pub const fn service_state(&self) -> &S::State {
+        &self.state
+    }
+
+    /// Returns the most recent state change.
+    #[must_use]
+    pub const fn last_executed(&self) -> Option<&Executed<S::Request, S::Reply>> {
+        self.last_executed.as_ref()
+    }
+
+    /// Returns `true` if the client has fewer than `max_per_client` records. If the client is at the limit, first
+    /// discards acknowledged and expired records.
+    pub fn has_capacity(&mut self, commit: &CommitRecord<S::Request>, max_per_client: u32) -> bool {
+        let client = commit.key.client;
+        if self.client_record_count(client) >= max_per_client as usize {
+            self.collect_garbage(commit);
+        }
+        self.client_record_count(client) < max_per_client as usize
+    }
+
+    /// Returns the total number of completion records.
+    #[must_use]
+    pub fn record_count(&self) -> usize {
+        let records = self.clients.values().map(|session| session.records.len());
+        records.sum()
+    }
+
+    /// Returns the number of completion records of one client.
+    #[must_use]
+    pub fn client_record_count(&self, client: NodeId) -> usize {
+        let session = self.clients.get(&client);
+        session.map_or(0, |session| session.records.len())
+    }
+
+    /// Returns a client's session. A newer incarnation of the client starts a new session.
+    fn session(&mut self, key: &IdempotencyKey) -> &mut Session<S::Reply> {
+        let session = self.clients.entry(key.client).or_insert_with(Session::new);
+        if key.incarnation > session.incarnation {
+            *session = Session::new();
+            session.incarnation = key.incarnation;
+        }
+        session
+    }
+
+    /// Discards acknowledged and expired records.
+    fn collect_garbage(&mut self, commit: &CommitRecord<S::Request>) {
+        self.acknowledge(&commit.key, commit.first_incomplete);
+        for session in self.clients.values_mut() {
+            let mut last_expired = None;
+            session.records.retain(|(number, _), record| {
+                let is_expired = record.executed_at < commit.cutoff.keep_since;
+                last_expired = if is_expired {
+                    Some(*number)
+                } else {
+                    last_expired
+                };
+                !is_expired
+            });
+            if let (Some(number), true) = (last_expired, commit.cutoff.report_expired) {
+                session.raise_watermark(number.saturating_add(1));
+            }
+        }
+    }
+}
+
+impl<R> Session<R> {
+    const fn new() -> Self {
+        Session {
+            incarnation: 0,
+            watermark: 0,
+            records: BTreeMap::new(),
+        }
+    }
+
+    /// Raises the watermark and discards the records below it.
+    fn raise_watermark(&mut self, watermark: u32) {
+        if watermark > self.watermark {
+            self.watermark = watermark;
+            self.records = self.records.split_off(&(watermark, 0));
+        }
+    }
+}
+
+impl<S: Service> Disk for ServerState<S> {
+    type Write = CommitRecord<S::Request>;
+
+    fn apply(&mut self, commit: CommitRecord<S::Request>) {
+        self.commit(commit);
+    }
+}
+
+/// The deduplication methods in scenarios.
+#[derive(Clone, Copy, Debug, macros::Settings)]
+pub(super) enum Idempotency {
+    Off,
+    Keys(DedupRetention),
+}
+
+impl Idempotency {
+    /// Returns how long servers keep completion records, or `None` if deduplication is off.
+    pub(super) const fn retention(self) -> Option<DedupRetention> {
+        match self {
+            Idempotency::Off => None,
+            Idempotency::Keys(retention) => Some(retention),
+        }
+    }
+}

@@ -1,0 +1,79 @@
+//! The workload operations, properties and metrics of service graphs.
+
+use alloc::boxed::Box;
+use alloc::vec;
+use alloc::vec::Vec;
+
+use base::property_table::build_property_specs;
+use kernel::port_spec::{Explainer, MetricSpec, PortSpec, PropertySpec, ViolatedBound};
+use kernel::property::{Metric, Property};
+
+use super::critical_path::CriticalPath;
+use crate::property::{Availability, CallMetrics, Latency};
+use crate::services::property::{ASSERTABLE, METRICS, OnRpc, Scope, Telemetry, checker};
+use crate::services::{Invoke, Keys, ServiceGraph};
+
+/// A workload operation.
+#[derive(macros::Settings)]
+pub enum Operation {
+    /// Call an endpoint of a service.
+    #[setting(shorthand)]
+    Call(Invoke),
+}
+
+impl PortSpec for ServiceGraph {
+    type Operation = Operation;
+
+    const LABELED_METRICS: &'static [Metric] = METRICS;
+
+    fn request(Operation::Call(request): Operation) -> Self::Request {
+        request
+    }
+
+    fn nth_request(request: &Invoke, n: u64) -> Invoke {
+        let keys = match request.keys {
+            Keys::Sequential { count } => Keys::Constant {
+                key: u32::try_from(n % u64::from(count)).unwrap_or(0),
+            },
+            keys => keys,
+        };
+        Invoke {
+            keys,
+            ..request.clone()
+        }
+    }
+
+    fn properties() -> Vec<PropertySpec<Self>> {
+        build_property_specs(ASSERTABLE.iter().copied(), |name, _| checker(name))
+    }
+
+    /// Without a label, the RPC metrics describe the calls of the workload.
+    fn observers() -> Vec<MetricSpec<Self>> {
+        vec![
+            MetricSpec {
+                metrics: CallMetrics::METRICS,
+                observer: |_, _| Box::new(OnRpc(CallMetrics::default())),
+            },
+            MetricSpec {
+                metrics: Latency::METRICS,
+                observer: |_, _| Box::new(OnRpc(Latency::default())),
+            },
+            MetricSpec {
+                metrics: Availability::METRICS,
+                observer: |_, _| Box::new(OnRpc(Availability::default())),
+            },
+        ]
+    }
+
+    fn explainer(bound: &ViolatedBound<'_>) -> Option<Box<dyn Explainer<Self>>> {
+        Some(Box::new(CriticalPath::new(bound)?))
+    }
+
+    fn labeled_observer(
+        name: &'static str,
+        base: &str,
+        label: &str,
+    ) -> Option<Box<dyn Property<Self>>> {
+        Some(Box::new(Telemetry::new(name, base, Scope::new(label))?))
+    }
+}

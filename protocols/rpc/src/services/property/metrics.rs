@@ -1,0 +1,366 @@
+//! The metrics of a service, an endpoint, an edge or a single node, computed from spans.
+
+use alloc::collections::BTreeMap;
+use alloc::string::{String, ToString};
+
+use kernel::histogram::Histogram;
+use kernel::prelude::*;
+use kernel::property::MetricUnit;
+use kernel::property::{
+    CheckResult, Measurement, Metric, Moment, Observation, Property, RunEnd, Violation, Windowing,
+};
+use kernel::text::Text;
+use kernel::time::SimTime;
+
+use crate::services::{
+    CallSpan, CallStatus, Capacity, Indication, Operation, Reply, Request, ServerSpan,
+    ServerStatus, ServiceGraph, Usage,
+};
+use crate::{ErrorCause, Executed};
+
+/// The metrics that accept a label.
+pub const METRICS: &[Metric] = &[
+    Metric::number("calls", "calls that finished"),
+    Metric::number("attempts", "mean number of attempts per call"),
+    Metric::fraction(
+        "success_ratio",
+        "fraction of the finished calls that succeeded",
+    ),
+    Metric::per_second("throughput", "successful calls per second of virtual time"),
+    Metric::durations("call_latency", "duration of the successful calls"),
+    Metric::durations(
+        "first_message_latency",
+        "time from the start of a call to the first message of a streaming response",
+    ),
+    Metric::durations("pool_wait", "time that a call waited for a connection pool"),
+    Metric::fraction(
+        "pool_wait_ratio",
+        "fraction of the calls that waited for a connection pool or were rejected by it",
+    ),
+    Metric::fraction(
+        "hit_ratio",
+        "fraction of the cache lookups that found an entry; a failed lookup counts as a miss",
+    ),
+    Metric::number(
+        "served",
+        "requests that servers handled, shed or dropped, counting each attempt",
+    ),
+    Metric::fraction(
+        "shed_ratio",
+        "fraction of the requests that servers rejected because their queue was full",
+    ),
+    Metric::durations(
+        "queue_time",
+        "time that a request waited for a thread or a core",
+    ),
+    Metric::fraction(
+        "stale_ratio",
+        "fraction of the reads from a database that missed a write of the primary",
+    ),
+    Metric::durations(
+        "poll_delay",
+        "time from a write until a poller fetches the row",
+    ),
+    Metric::fraction(
+        "utilization",
+        "fraction of the time in which the cores were busy",
+    ),
+    Metric::fraction(
+        "thread_utilization",
+        "fraction of the time in which the threads or processes were occupied",
+    ),
+    Metric::number(
+        "parallelism",
+        "thread-level parallelism: the mean number of busy cores while a server is not idle",
+    ),
+    Metric::number(
+        "replicas",
+        "nodes that serve requests at the end of the run or the time window",
+    )
+    .with_windowing(Windowing::LastValue),
+    Metric::number(
+        "peak_queue",
+        "maximum number of requests that waited at one server",
+    )
+    .with_windowing(Windowing::WholeRun),
+    Metric::number(
+        "peak_memory_bytes",
+        "maximum memory of the processes and threads of one server",
+    )
+    .with_unit(MetricUnit::Size)
+    .with_windowing(Windowing::WholeRun),
+];
+
+/// The metrics that callers measure. Servers measure the others.
+pub const CALL_METRICS: &[Metric] = METRICS.split_at(9).0;
+
+/// The part of a service graph that a label selects. `None` matches everything.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+pub struct Scope {
+    caller: Option<String>,
+    service: Option<String>,
+    endpoint: Option<String>,
+    index: Option<u32>,
+}
+
+impl Scope {
+    /// Parses `api`, `api.get`, `api.0` or `api->db`. An empty label selects the whole graph.
+    #[must_use]
+    pub fn new(label: &str) -> Scope {
+        let (caller, callee) = match label.split_once("->") {
+            Some((caller, callee)) => (Some(caller.to_string()), callee),
+            None => (None, label),
+        };
+        let (service, member) = callee.split_once('.').unwrap_or((callee, ""));
+        let index = member.parse().ok();
+        Scope {
+            caller,
+            service: (!service.is_empty()).then(|| service.to_string()),
+            endpoint: (index.is_none() && !member.is_empty()).then(|| callee.to_string()),
+            index,
+        }
+    }
+
+    /// Returns whether the scope includes calls from the service `caller` to `endpoint`.
+    #[must_use]
+    pub fn includes_call(&self, caller: &str, endpoint: &Text) -> bool {
+        let callee = endpoint.as_str().split('.').next().unwrap_or_default();
+        matches(&self.caller, caller)
+            && matches(&self.service, callee)
+            && matches(&self.endpoint, endpoint.as_str())
+    }
+
+    /// Returns whether the scope includes a node.
+    #[must_use]
+    pub fn includes_node(&self, node: &Capacity) -> bool {
+        matches(&self.service, node.service.as_str())
+            && self.index.is_none_or(|index| index == node.index)
+    }
+
+    /// Returns whether the scope includes the requests that `node` serves for `endpoint`.
+    #[must_use]
+    pub fn includes_request(&self, node: &Capacity, endpoint: &Text) -> bool {
+        self.includes_node(node) && matches(&self.endpoint, endpoint.as_str())
+    }
+}
+
+fn matches(pattern: &Option<String>, name: &str) -> bool {
+    pattern.as_ref().is_none_or(|pattern| pattern == name)
+}
+
+/// A collector for one of [`METRICS`] within one [`Scope`].
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct Telemetry {
+    /// The name of the measurement, such as `utilization(db)`.
+    name: &'static str,
+    metric: &'static str,
+    scope: Scope,
+    nodes: BTreeMap<NodeId, Capacity>,
+    numerator: u64,
+    denominator: u64,
+    durations: Histogram,
+    /// The number of cores, threads or nodes in service, depending on the metric, and the time of the last change.
+    capacity: (u64, SimTime),
+    /// The latest version of each row, by the name of its service and its key.
+    versions: BTreeMap<(Text, u64), u64>,
+    /// The true time of each write whose version differs from it, as with a skewed clock.
+    write_times: BTreeMap<u64, SimTime>,
+}
+
+impl Telemetry {
+    /// Creates a collector that reports `metric` as `name`. Returns `None` if the metric is not one of [`METRICS`].
+    #[must_use]
+    pub fn new(name: &'static str, metric: &str, scope: Scope) -> Option<Telemetry> {
+        Some(Telemetry {
+            name,
+            metric: METRICS.iter().find(|known| known.name == metric)?.name,
+            scope,
+            nodes: BTreeMap::new(),
+            numerator: 0,
+            denominator: 0,
+            durations: Histogram::new(),
+            capacity: (0, SimTime::ZERO),
+            versions: BTreeMap::new(),
+            write_times: BTreeMap::new(),
+        })
+    }
+
+    fn add(&mut self, numerator: impl Into<u64>, denominator: u64) {
+        self.numerator = self.numerator.saturating_add(numerator.into());
+        self.denominator = self.denominator.saturating_add(denominator);
+    }
+
+    fn add_duration(&mut self, duration: SimDuration, now: Moment) {
+        let since = now.at.as_nanos().saturating_sub(duration.as_nanos());
+        self.durations.add(SimTime::from_nanos(since), now);
+    }
+
+    fn on_call(&mut self, span: &CallSpan, now: Moment) {
+        let is_success = !matches!(span.status, CallStatus::Error(_));
+        match self.metric {
+            "calls" => self.add(true, 0),
+            "attempts" => self.add(span.attempts, 1),
+            "success_ratio" | "throughput" => self.add(is_success, 1),
+            "call_latency" if is_success => self.add_duration(span.total, now),
+            "first_message_latency" => {
+                if let Some(latency) = span.first_message {
+                    self.add_duration(latency, now);
+                }
+            }
+            "pool_wait" => self.add_duration(span.pool, now),
+            "pool_wait_ratio" => {
+                let is_rejected = span.status == CallStatus::Error(ErrorCause::PoolExhausted);
+                self.add(span.pool > SimDuration::ZERO || is_rejected, 1);
+            }
+            "hit_ratio" if span.is_lookup => self.add(span.status == CallStatus::Hit, 1),
+            _ => (),
+        }
+    }
+
+    fn on_served(&mut self, span: &ServerSpan, now: Moment) {
+        match self.metric {
+            "served" => self.add(true, 0),
+            "shed_ratio" => self.add(span.status == ServerStatus::Shed, 1),
+            "queue_time" if span.status != ServerStatus::Shed => self.add_duration(span.queue, now),
+            _ => (),
+        }
+    }
+
+    fn on_usage(&mut self, usage: &Usage) {
+        match self.metric {
+            "utilization" => self.add(micros(usage.cores), 0),
+            "thread_utilization" => self.add(micros(usage.threads), 0),
+            "parallelism" => self.add(usage.cores.as_nanos(), usage.active.as_nanos()),
+            _ => (),
+        }
+    }
+
+    /// Tracks the writes of all nodes, because the primary may be outside the scope.
+    fn on_executed(&mut self, node: &Capacity, executed: &Executed<Request, Reply>) {
+        let Executed { request, reply, .. } = executed;
+        let Reply::Row(number) = *reply else { return };
+        let row = (node.service.clone(), request.key);
+        if request.operation == Operation::Write {
+            let latest = self.versions.entry(row).or_default();
+            *latest = number.max(*latest);
+        } else if self.scope.includes_request(node, &request.endpoint) {
+            let is_stale = self.versions.get(&row).is_some_and(|it| *it > number);
+            self.add(is_stale, 1);
+        }
+    }
+
+    /// Returns the contribution of a node to `capacity`.
+    fn units(&self, node: &Capacity) -> u64 {
+        match self.metric {
+            _ if node.cores == 0 || !self.scope.includes_node(node) => 0,
+            "utilization" => node.cores.into(),
+            "thread_utilization" => node.threads.into(),
+            "replicas" => 1,
+            _ => 0,
+        }
+    }
+
+    /// Returns the capacity that has been available since its last change, in units times microseconds. Only
+    /// whole reporting intervals count, because the usage in the current one has not been reported yet.
+    fn available(&self, now: SimTime) -> u64 {
+        let (units, since) = self.capacity;
+        let interval = Usage::INTERVAL.as_nanos();
+        let intervals = (now.as_nanos() / interval).saturating_sub(since.as_nanos() / interval);
+        units.saturating_mul(intervals.saturating_mul(micros(Usage::INTERVAL)))
+    }
+
+    fn set_capacity(&mut self, id: NodeId, node: Option<Capacity>, now: SimTime) {
+        self.add(0_u64, self.available(now));
+        let removed = self.nodes.remove(&id).map_or(0, |old| self.units(&old));
+        let added = node.as_ref().map_or(0, |node| self.units(node));
+        self.capacity = (self.capacity.0 + added - removed, now);
+        self.nodes.extend(node.map(|node| (id, node)));
+    }
+}
+
+/// Rounds to microseconds, so that the capacity of a large service over a long run fits in 64 bits.
+const fn micros(duration: SimDuration) -> u64 {
+    duration.as_nanos().saturating_add(500) / 1000
+}
+
+impl Property<ServiceGraph> for Telemetry {
+    fn observe(
+        &mut self,
+        now: Moment,
+        observation: &Observation<'_, ServiceGraph>,
+    ) -> Result<(), Violation> {
+        match *observation {
+            Observation::Crashed(id) => self.set_capacity(id, None, now.at),
+            Observation::Indicated(id, Indication::Capacity(node)) => {
+                self.set_capacity(id, Some(node.clone()), now.at);
+            }
+            Observation::Indicated(id, indication) => {
+                let (Some(node), scope) = (self.nodes.get(&id), &self.scope) else {
+                    return Ok(());
+                };
+                match indication {
+                    Indication::Called(span)
+                        if scope.includes_call(node.service.as_str(), &span.endpoint) =>
+                    {
+                        self.on_call(span, now);
+                    }
+                    Indication::Served(span) if scope.includes_request(node, &span.endpoint) => {
+                        self.on_served(span, now);
+                    }
+                    Indication::Usage(usage) if node.cores > 0 && scope.includes_node(node) => {
+                        self.on_usage(usage);
+                    }
+                    Indication::Peak(peak) if scope.includes_node(node) => match self.metric {
+                        "peak_queue" => self.numerator = self.numerator.max(peak.queue.into()),
+                        "peak_memory_bytes" => self.numerator = self.numerator.max(peak.memory),
+                        _ => (),
+                    },
+                    Indication::Rpc(Either::Right(Executed {
+                        request,
+                        reply: Reply::Row(number),
+                        ..
+                    })) if self.metric == "poll_delay"
+                        && request.operation == Operation::Write
+                        && *number != now.at.as_nanos() =>
+                    {
+                        self.write_times.insert(*number, now.at);
+                    }
+                    Indication::Polled(number)
+                        if self.metric == "poll_delay" && scope.includes_node(node) =>
+                    {
+                        let written = self.write_times.get(number).copied();
+                        let written = written.unwrap_or(SimTime::from_nanos(*number)).min(now.at);
+                        self.durations.add(written, now);
+                    }
+                    Indication::Rpc(Either::Right(executed)) if self.metric == "stale_ratio" => {
+                        self.on_executed(&node.clone(), executed);
+                    }
+                    _ => (),
+                }
+            }
+            _ => (),
+        }
+        Ok(())
+    }
+
+    fn finish(&mut self, end: &RunEnd) -> CheckResult {
+        let name = self.name;
+        let measurement = match self.metric {
+            "calls" | "served" | "peak_queue" | "peak_memory_bytes" => {
+                Some(Measurement::count(name, self.numerator))
+            }
+            "replicas" => Some(Measurement::count(name, self.capacity.0)),
+            "throughput" => Measurement::per_second(name, self.numerator, end),
+            "call_latency"
+            | "first_message_latency"
+            | "pool_wait"
+            | "queue_time"
+            | "poll_delay" => Some(Measurement::durations(name, &self.durations)),
+            _ => {
+                let denominator = self.denominator.saturating_add(self.available(end.at));
+                Measurement::ratio(name, self.numerator, denominator)
+            }
+        };
+        CheckResult::Measured(measurement.into_iter().collect())
+    }
+}

@@ -1,0 +1,138 @@
+//! The steps of a handler, as written in a scenario.
+
+use alloc::vec::Vec;
+
+use kernel::prelude::*;
+use kernel::random::Sampler;
+use kernel::settings::SpannedText;
+
+/// One step of a handler. Steps run in order, and a step that fails ends the handler with an error.
+#[derive(Clone, Debug, macros::Settings)]
+#[settings(example = "")]
+pub(super) enum Step {
+    /// Computes on a core.
+    #[setting(shorthand)]
+    Cpu {
+        /// CPU time.
+        time: Sampler,
+    },
+    /// Waits for I/O. The request keeps its thread but not its core.
+    #[setting(shorthand)]
+    Io {
+        /// Waiting time.
+        time: Sampler,
+    },
+    /// Calls an endpoint of another service with the request's key, and waits for the response.
+    #[setting(shorthand)]
+    Call {
+        /// Endpoint, as in `db.read`.
+        endpoint: SpannedText,
+        /// Size of the request body.
+        #[setting(size, default = "0B")]
+        size: u64,
+    },
+    /// Runs several steps concurrently and waits for all of them.
+    #[setting(shorthand)]
+    Parallel {
+        /// The branches. Use `Sequence` for a branch with several steps.
+        steps: Vec<Step>,
+    },
+    /// Groups several steps.
+    #[setting(shorthand)]
+    Sequence {
+        /// The steps, which run in order.
+        steps: Vec<Step>,
+    },
+    /// Runs steps several times.
+    Repeat {
+        /// Number of repetitions.
+        #[setting(range = 0..=100_000)]
+        times: u32,
+        /// The steps to repeat.
+        run: Vec<Step>,
+        /// Whether the repetitions run concurrently.
+        #[setting(default = false)]
+        parallel: bool,
+    },
+    /// Recovers from a failure.
+    Try {
+        /// The steps to try.
+        run: Vec<Step>,
+        /// The steps to run if one of them fails.
+        otherwise: Vec<Step>,
+    },
+    /// Looks up the key in a cache, and computes and stores the value after a miss (cache-aside).
+    Cached {
+        /// Service with `store: Lru(..)`. If it fails, the lookup counts as a miss.
+        #[setting(name = "in")]
+        cache: SpannedText,
+        /// The steps that compute the value.
+        miss: Vec<Step>,
+        /// Time to live of an entry. Default: unlimited.
+        #[setting(positive)]
+        ttl: Option<SimDuration>,
+        /// Whether concurrent misses for a key on one node share a single computation.
+        #[setting(default = false)]
+        coalesce: bool,
+        /// Name that lets other steps share or invalidate the entries. By default, each step has its own entries.
+        prefix: Option<SpannedText>,
+    },
+    /// Removes the key from a cache.
+    Invalidate {
+        /// Service with `store: Lru(..)`.
+        #[setting(name = "in")]
+        cache: SpannedText,
+        /// The `prefix` of a `Cached` step.
+        prefix: SpannedText,
+    },
+    /// Runs steps at most once per call, even if attempts of the call reach different nodes.
+    Idempotent {
+        /// Service with `store: Lru(..)` that holds the idempotency keys.
+        #[setting(name = "in")]
+        cache: SpannedText,
+        /// The steps to protect. A duplicate receives their result, or a retryable error while there is none.
+        run: Vec<Step>,
+        /// Retention time of an idempotency key. Default: unlimited.
+        #[setting(positive)]
+        ttl: Option<SimDuration>,
+    },
+    /// Reads the row from this service's database.
+    #[setting(shorthand)]
+    Read {
+        /// Whether the endpoint is served by the primary instead of the read replicas.
+        #[setting(default = false)]
+        primary: bool,
+    },
+    /// Writes the row to this service's database. The endpoint is served by the primary.
+    Write,
+    /// Reads the rows that have changed since the caller's last poll.
+    #[setting(shorthand)]
+    Changes {
+        /// Maximum number of rows.
+        #[setting(default = 100, range = 1..=100_000)]
+        limit: u32,
+    },
+    /// Sets the size of the response body.
+    #[setting(shorthand)]
+    Body {
+        /// Size of the body.
+        #[setting(size)]
+        size: u64,
+    },
+    /// Sends one message of a streaming response. Blocks while the connection's send buffer is full.
+    #[setting(shorthand)]
+    Stream {
+        /// Size of the message.
+        #[setting(size)]
+        size: u64,
+    },
+    /// Fails at random.
+    #[setting(shorthand)]
+    Fail {
+        /// Probability of a failure.
+        probability: Probability,
+        /// Whether the error is permanent, so that callers do not retry it.
+        #[setting(default = false)]
+        permanent: bool,
+    },
+}

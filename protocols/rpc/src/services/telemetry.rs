@@ -1,0 +1,146 @@
+//! Spans and resource usage, from which all metrics of a service graph are computed.
+//!
+//! Source: Sigelman et al. 2010 (Dapper). The spans of one request share the client's idempotency key, and the subcall
+//! number identifies a call within the request. Durations are measured on the node's monotonic clock.
+
+use core::fmt;
+
+use kernel::prelude::*;
+use kernel::text::Text;
+use macros::payload;
+
+use crate::{ErrorCause, IdempotencyKey};
+
+/// A call as its caller observed it, including all attempts.
+#[payload]
+#[display("call {key} {}: {status} after {}", endpoint.as_str(), total.rounded())]
+pub struct CallSpan {
+    /// The idempotency key of the call.
+    pub key: IdempotencyKey,
+    /// The subcall number of the request whose handler made the call, or `None` at a client.
+    pub parent: Option<u32>,
+    /// The endpoint that was called.
+    pub endpoint: Text,
+    /// Whether the call looked up a row in a cache.
+    pub is_lookup: bool,
+    /// The result, before any fallback.
+    pub status: CallStatus,
+    /// The number of attempts, including retries and hedged requests.
+    pub attempts: u32,
+    /// The host of the last attempt, if there was one.
+    pub host: Option<NodeId>,
+    /// The duration of the call.
+    pub total: SimDuration,
+    /// The time spent waiting for a connection pool.
+    pub pool: SimDuration,
+    /// The time spent in the handshakes of the last attempt.
+    pub connect: SimDuration,
+    /// The time spent on earlier attempts and backoff, excluding `pool`.
+    pub retries: SimDuration,
+    /// The time until the first message of a streaming response.
+    pub first_message: Option<SimDuration>,
+}
+
+/// The result of a call.
+#[payload(Copy)]
+pub enum CallStatus {
+    /// The call succeeded.
+    #[display("ok")]
+    Ok,
+    /// A cache lookup found an entry.
+    #[display("hit")]
+    Hit,
+    /// A cache lookup found no entry.
+    #[display("miss")]
+    Miss,
+    /// The call failed.
+    Error(ErrorCause),
+}
+
+/// One attempt as its server observed it.
+#[payload]
+#[display("served {key} {}: {status} after {}", endpoint.as_str(), total.rounded())]
+pub struct ServerSpan {
+    /// The idempotency key of the call.
+    pub key: IdempotencyKey,
+    /// The endpoint that was called.
+    pub endpoint: Text,
+    /// The result.
+    pub status: ServerStatus,
+    /// The time from the arrival of the request to the response.
+    pub total: SimDuration,
+    /// The time spent waiting for a thread or a core.
+    pub queue: SimDuration,
+    /// The time spent on a core or in I/O. Of several parallel steps, the last to finish counts.
+    pub service: SimDuration,
+}
+
+/// The result of a request at a server.
+#[payload(Copy)]
+pub enum ServerStatus {
+    /// The handler succeeded.
+    #[display("ok")]
+    Ok,
+    /// The handler failed.
+    #[display("failed")]
+    Failed,
+    /// The server rejected the request because its queue was full.
+    #[display("shed")]
+    Shed,
+    /// The server discarded the request because it was canceled or its deadline had passed.
+    #[display("dropped")]
+    Dropped,
+}
+
+/// The identity and the resources of a node. A node reports them at startup and whenever they change.
+#[payload]
+pub struct Capacity {
+    /// The name of the node's service.
+    pub service: Text,
+    /// The index of the node within its service.
+    pub index: u32,
+    /// The number of cores, or 0 if the node does not serve requests.
+    pub cores: u32,
+    /// The maximum number of threads, or 0 for an event loop.
+    pub threads: u32,
+}
+
+impl fmt::Display for Capacity {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let state = if self.cores > 0 {
+            "serving"
+        } else {
+            "not serving"
+        };
+        write!(f, "{}.{} {state}", self.service.as_str(), self.index)
+    }
+}
+
+/// The resources that a server has used since its previous report.
+#[payload(Copy)]
+#[derive(Default)]
+#[display("used {} of CPU time", cores.rounded())]
+pub struct Usage {
+    /// The busy time, summed over all cores.
+    pub cores: SimDuration,
+    /// The busy time, summed over all threads.
+    pub threads: SimDuration,
+    /// The time in which at least one core was busy.
+    pub active: SimDuration,
+}
+
+/// The peak demand on a server since it started.
+#[payload(Copy)]
+#[derive(Default)]
+#[display("peak of {queue} waiting requests and {memory} bytes")]
+pub struct Peak {
+    /// The number of requests that waited for a thread or a core.
+    pub queue: u32,
+    /// The memory of all processes and threads, in bytes.
+    pub memory: u64,
+}
+
+impl Usage {
+    /// The interval between reports. Reports are aligned to it, so they do not straddle typical time windows.
+    pub const INTERVAL: SimDuration = SimDuration::from_millis(50);
+}

@@ -1,6 +1,0 @@
-//! The `Data` message, which carries an update.
-//!
-//! All gossip protocols use this message kind for updates, so update traffic can be counted separately from requests,
-//! digests and feedback.
-
-pub use crate::multicast::DataMessage as Data;

@@ -1,0 +1,448 @@
+//! The workload: its entries, their schedules, and their syntax.
+
+use std::ops::RangeInclusive;
+
+use engine::sim::Ramp;
+use kernel::id::NodeId;
+use kernel::random::Delay;
+use kernel::time::SimDuration;
+
+use super::delay::{DISTRIBUTIONS, delay_distribution};
+use super::entry::ConfiguredProtocol;
+use super::nodes::{NodeSet, nodes};
+use super::scenario::Scenario;
+use super::settings::with_words;
+use super::triggers::TriggerSpec;
+use crate::overlay::duration_from_nanos;
+use crate::syntax::choices::options;
+use crate::syntax::diagnostic::{Code, Diagnostic};
+use crate::syntax::expr::{Value, format_number};
+use crate::syntax::fields::{FieldType, Fields};
+use crate::syntax::forms::{Constructor, Form, Leaf, either, list, structure};
+use crate::syntax::message_text::sanitize_input;
+use crate::syntax::raw::ShallowValue;
+use crate::syntax::resolved::RonValue;
+use crate::syntax::scalars::{flag, integer, number, positive_time, time, to_quoted_ron};
+use crate::syntax::source_span::SourceSpan;
+use crate::syntax::vocabulary::{NOTHING, Vocabulary};
+
+/// One entry of the workload.
+#[derive(Clone, Debug, PartialEq)]
+pub struct WorkloadEntry {
+    /// The times at which the operation is requested.
+    pub schedule: RequestSchedule,
+    /// Whether repetitions are numbered, which makes each request unique.
+    pub is_numbered: bool,
+    /// The nodes that issue the request.
+    pub node: NodeSet,
+    /// The entry as one line of RON, with all defaults filled in.
+    pub text: String,
+    /// The index of the operation in the protocol's list of parsed operations.
+    pub operation: usize,
+    /// The source location of the entry.
+    pub span: SourceSpan,
+}
+
+/// The times at which a workload entry issues requests.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum RequestSchedule {
+    /// A single request.
+    Once {
+        /// The time since the start of the run.
+        at: SimDuration,
+    },
+    /// Repeated requests. At least one of `until` and `count` is set.
+    Repeated {
+        /// The time between two requests.
+        every: RequestInterval,
+        /// An optional linear change of the request rate.
+        ramp: Option<Ramp>,
+        /// The time of the first request. If the intervals are random, the first request comes one interval after this
+        /// time.
+        from: SimDuration,
+        /// The time at which requests stop.
+        until: Option<SimDuration>,
+        /// The maximum number of requests per node.
+        count: Option<u64>,
+    },
+}
+
+/// The time between two requests at one node.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum RequestInterval {
+    /// A fixed, positive period.
+    Period(SimDuration),
+    /// A random interval, sampled independently for each node. The distribution must be able to produce a nonzero
+    /// interval.
+    Random(Delay),
+    /// Poisson arrivals with this positive mean interval for the whole entry, divided evenly among its nodes.
+    Poisson(SimDuration),
+}
+
+/// The vocabulary of `do`, without its words, which come from the protocol's port.
+static OPERATIONS: Vocabulary = Vocabulary {
+    noun: "operation",
+    has_field_specific_arguments: true,
+    ..NOTHING
+};
+
+/// The description of the `do` field.
+const OPERATION_DOC: &str =
+    "Operation to request. Operations depend on the protocol; see `stormglass explain PROTOCOL`.";
+
+/// Parses the `do` field of a workload entry. Returns whether it succeeded.
+pub(super) fn parse_operation(f: &mut Fields<'_>, protocol: &mut ConfiguredProtocol) -> bool {
+    let choices = protocol.entry.operations;
+    let names: Vec<_> = choices.options.iter().map(|(name, _)| *name).collect();
+    let operation = Constructor::new(
+        names.clone(),
+        Some(with_words(&OPERATIONS, choices)),
+        |op| {
+            let Some(index) = names.iter().position(|name| *name == op.name()) else {
+                let title = format!("unsupported operation `{}`", sanitize_input(op.name()));
+                op.report(Diagnostic::error(Code::S102, op.span(), title));
+                return false;
+            };
+            protocol.spec.read_operation(index, op);
+            true
+        },
+    );
+    f.field("do", operation.none_if_invalid(), OPERATION_DOC) == Some(true)
+}
+
+/// Parses the `workload` list. With `has_shorthand`, an entry targets all nodes by default.
+pub(super) fn parse_workload(
+    f: &mut Fields<'_>,
+    mut protocol: Option<&mut ConfiguredProtocol>,
+    has_shorthand: bool,
+) -> Vec<WorkloadEntry> {
+    let mut operations = 0;
+    let entry = structure(|f| {
+        let schedule = parse_schedule(f);
+        let doc = "Number the repetitions to make each request unique: `hello`, `hello 2` and so on. Requires `every` or `rate`.";
+        let is_numbered =
+            !(f.has("every") || f.has("rate")) || f.field("numbered", flag().or(true), doc);
+        let doc = "Nodes that issue the request. A random set is sampled once for all repetitions. Defaults to `All` in a scenario without `protocol`.";
+        let form = if has_shorthand {
+            nodes().or(NodeSet::All)
+        } else {
+            nodes()
+        };
+        let node = f.field("node", form, doc);
+        match &mut protocol {
+            Some(protocol) if !f.is_describing() => {
+                warn_if_no_node_accepts(f, protocol, &node);
+                operations += usize::from(parse_operation(f, protocol));
+            }
+            // The operation cannot be validated without a protocol.
+            _ => {
+                let notation = FieldType::required("an operation of the protocol");
+                f.take("do", notation, OPERATION_DOC);
+            }
+        }
+        WorkloadEntry {
+            schedule,
+            is_numbered,
+            node,
+            text: String::new(),
+            operation: usize::saturating_sub(operations, 1),
+            span: f.span(),
+        }
+    });
+    let entries = list(entry.display_name("a workload entry"));
+    let doc = "Client requests, issued once (`at`) or repeatedly (`every` or `rate`)";
+    let mut entries = f.field("workload", entries, doc);
+    for (entry, text) in entries.iter_mut().zip(f.item_lines("workload")) {
+        entry.text = text;
+    }
+    entries
+}
+
+/// Warns if a workload entry targets only nodes that do not accept requests.
+fn warn_if_no_node_accepts(f: &mut Fields<'_>, protocol: &ConfiguredProtocol, node: &NodeSet) {
+    let nodes =
+        f.cx.cluster_size
+            .borrow()
+            .as_ref()
+            .map_or(1, |total| total.nodes);
+    let static_ranges = node.static_ranges(nodes).filter(|_| !f.is_describing());
+    let accepts = |(first, last): (u32, u32)| {
+        (first..=last).any(|node| protocol.roles.accepts_requests(NodeId(node)))
+    };
+    if static_ranges.is_some_and(|ranges| !ranges.into_iter().any(accepts)) {
+        let diagnostic = Diagnostic::warning(
+            Code::W201,
+            f.span_of("node"),
+            "this workload entry never runs",
+        );
+        f.report(diagnostic.label(describe_roles(protocol, nodes)));
+    }
+}
+
+/// Describes the role of each node in a cluster of size `nodes`, and names the role that accepts requests.
+fn describe_roles(protocol: &ConfiguredProtocol, nodes: u32) -> String {
+    // Group consecutive nodes that have the same role.
+    let mut groups: Vec<(&str, u32, u32)> = Vec::new();
+    let mut accepting_role = None;
+    for node in 0..nodes {
+        let role = protocol.roles.of(NodeId(node));
+        match groups.last_mut() {
+            Some((known, _, last)) if *known == role => *last = node,
+            _ => groups.push((role, node, node)),
+        }
+        if protocol.roles.accepts_requests(NodeId(node)) {
+            accepting_role = Some(role);
+        }
+    }
+    let description = groups.iter().map(|(role, first, last)| match last - first {
+        0 => format!("node {first} is a {role}"),
+        1 => format!("nodes {first} and {last} are {role}s"),
+        _ => format!("nodes {first} to {last} are {role}s"),
+    });
+    let description = description.collect::<Vec<String>>().join(", ");
+    match accepting_role {
+        None => format!("{description}; none of them accepts requests"),
+        Some(role) => format!("{description}; only {role}s accept requests"),
+    }
+}
+
+fn parse_schedule(f: &mut Fields<'_>) -> RequestSchedule {
+    let at = f.optional("at", time(), "Time since the start of the run");
+    let doc = "Fixed period or distribution of the intervals between requests. Requests after the first are numbered.";
+    let every = f.optional("every", request_interval(), doc);
+    let doc = "Poisson arrivals at this total rate, divided among the nodes that accept requests. An alternative to `every`.";
+    let rate = f.optional("rate", request_rate(), doc);
+    let mean = rate.and_then(|rate| duration_from_nanos(1e9 / rate));
+    let every = every.or(mean.map(RequestInterval::Poisson));
+    let doc = "Time of the first repeated request or, with a distribution, the start of the first interval. Default: 0s.";
+    let from = f.optional("from", time(), doc);
+    if every.is_some() && from.is_none() && !f.has("from") {
+        f.record("from", to_quoted_ron(&SimDuration::ZERO));
+    }
+    let ramp = structure(parse_ramp);
+    let doc =
+        "Change the request rate linearly, as in a load test. By default, the rate is constant.";
+    let ramp = f.optional("ramp", ramp, doc);
+    let doc = "Time at which repeated requests stop";
+    let until = f.optional("until", time(), doc);
+    let doc = "Maximum number of repeated requests per node, including the first";
+    let count = f.optional("count", integer(1..=u64::MAX), doc);
+    if !f.is_describing()
+        && let Some(diagnostic) = validate_schedule(f, every.as_ref(), from, until)
+    {
+        f.report(diagnostic);
+    }
+    match every {
+        Some(every) => RequestSchedule::Repeated {
+            every,
+            ramp,
+            from: from.unwrap_or_default(),
+            until,
+            count,
+        },
+        None => RequestSchedule::Once {
+            at: at.unwrap_or_default(),
+        },
+    }
+}
+
+fn parse_ramp(f: &mut Fields<'_>) -> Ramp {
+    let doc = "Final rate as a multiple of the initial rate. Values below 1 reduce the rate.";
+    let factor = f.field("factor", number(0.0..=1000.0), doc);
+    #[expect(
+        clippy::cast_possible_truncation,
+        clippy::cast_sign_loss,
+        reason = "the factor is between 0 and 1000"
+    )]
+    let permille = (factor * 1_000.0).round() as u32;
+    let duration = f.field(
+        "over",
+        positive_time(),
+        "Duration of the ramp, starting at `from`",
+    );
+    Ramp { permille, duration }
+}
+
+options! {
+    /// The descriptions of delay distributions when they are used as request intervals.
+    INTERVALS: () = {
+        example_template: "workload: [(every: .., until: \"1s\", node: All, do: Multicast(\"hello\"))]",
+        parent: Some(&DISTRIBUTIONS.vocabulary),
+    }
+    /// Constant interval, with the first request at `from`
+    "\"20ms\"" => (),
+    /// Constant interval, with the first request one interval after `from`
+    "Fixed(\"20ms\")" => (),
+    /// Poisson arrivals at each node, as if from many independent clients
+    "Exponential(mean: \"20ms\")" => (),
+}
+
+/// Returns a parser for the interval between requests: either a fixed period or a distribution.
+fn request_interval() -> impl Form<Value = RequestInterval> {
+    let random_interval = delay_distribution().map(RequestInterval::Random);
+    either(
+        &INTERVALS.vocabulary,
+        time(),
+        RequestInterval::Period,
+        random_interval,
+        |_, name| !name.is_empty(),
+    )
+}
+
+/// The accepted values of `rate`, per second. The mean interval is rounded to nanoseconds, which limits the rate.
+const RATES: RangeInclusive<f64> = 1e-6..=1e7;
+
+/// Returns a parser for a number of requests per second, such as `"500/s"` or `"2*load/s"`.
+fn request_rate() -> Leaf<f64> {
+    let ron = |rate: &f64| RonValue::text(&format!("{}/s", format_number(*rate)));
+    Leaf::new(
+        "requests per second, such as \"500/s\"",
+        1.0,
+        ron,
+        |field, raw| {
+            let text = match raw.parse_shallow() {
+                ShallowValue::Text(text) => text,
+                _ => String::new(),
+            };
+            let evaluate =
+                |prefix: &str| field.parent.cx.evaluate_part(raw, &text, 0..prefix.len());
+            match text.trim_end().strip_suffix("/s").map(evaluate) {
+                Some(Some(Value::Number(rate))) if RATES.contains(&rate) => return Some(rate),
+                Some(Some(Value::Number(rate))) => {
+                    field.report_out_of_range(
+                        raw,
+                        &format_number(rate),
+                        "0.000001 to 10000000 per second",
+                    );
+                }
+                Some(None) => {}
+                _ => field.report_wrong_type(
+                    raw,
+                    "a number per second, such as \"500/s\"",
+                    &sanitize_input(raw.text),
+                ),
+            }
+            None
+        },
+    )
+}
+
+/// Returns whether the interval is always zero. Returns `false` for an invalid distribution, which is reported
+/// elsewhere.
+fn is_always_zero(every: &RequestInterval) -> bool {
+    match every {
+        RequestInterval::Period(mean) | RequestInterval::Poisson(mean) => {
+            *mean == SimDuration::ZERO
+        }
+        RequestInterval::Random(distribution) => distribution
+            .sampler()
+            .is_ok_and(|distribution| distribution.max() == SimDuration::ZERO),
+    }
+}
+
+/// Validates the timing fields of a workload entry. Returns the first error.
+fn validate_schedule(
+    f: &Fields<'_>,
+    every: Option<&RequestInterval>,
+    from: Option<SimDuration>,
+    until: Option<SimDuration>,
+) -> Option<Diagnostic> {
+    let span = |name| f.span_of(name);
+    let mut given = ["at", "every", "rate"]
+        .into_iter()
+        .filter(|name| f.has(name));
+    let first = given.next();
+    if let Some((first, second)) = first.zip(given.next()) {
+        let title = format!("`{first}` and `{second}` are mutually exclusive");
+        let diagnostic =
+            Diagnostic::error(Code::S106, span(second), title).label("specify only one");
+        return Some(diagnostic.secondary_label(span(first), "conflicts with this field"));
+    }
+    match first {
+        None => {
+            let diagnostic = Diagnostic::error(
+                Code::S103,
+                span("at"),
+                "a workload entry requires `at`, `every` or `rate`",
+            );
+            Some(diagnostic.label("missing start time").help(
+                "add `at: \"1ms\"`, or `every: \"20ms\", until: \"4s\"`",
+                Vec::new(),
+            ))
+        }
+        Some("at") => {
+            let name = ["from", "ramp", "until", "count"]
+                .into_iter()
+                .find(|name| f.has(name))?;
+            let title = format!("`{name}` can be used with `every`, but not with `at`");
+            let diagnostic = Diagnostic::error(Code::S106, span(name), title)
+                .label("this entry does not repeat");
+            Some(diagnostic.secondary_label(span("at"), "runs once at this time"))
+        }
+        Some(name) if !f.has("until") && !f.has("count") => {
+            let diagnostic = Diagnostic::error(Code::S103, span(name), "`until` is missing");
+            Some(
+                diagnostic.label("repeats without a limit").note(
+                    "set `until` to the end time, or `count` to the maximum number of requests per node",
+                ),
+            )
+        }
+        Some(_) if every.is_some_and(is_always_zero) => {
+            let diagnostic =
+                Diagnostic::error(Code::S105, span("every"), "`every` is out of range");
+            Some(diagnostic.label("the interval is always zero, so time would never advance"))
+        }
+        Some(_) if until.is_some_and(|until| until <= from.unwrap_or_default()) => {
+            let diagnostic =
+                Diagnostic::error(Code::S105, span("until"), "this workload entry never runs");
+            Some(diagnostic.label("`until` must be after `from`"))
+        }
+        Some(_) => None,
+    }
+}
+
+/// Warns about workload entries and faults that are scheduled after the run ends.
+pub(super) fn warn_if_after_stop(f: &mut Fields<'_>, scenario: &Scenario, stop: SourceSpan) {
+    let end = scenario.stop.at;
+    let line = f.cx.sources.position(stop).0;
+    let has_stop_field = f.has("stop");
+    let warning = |subject: &str, start_time: SimDuration, span: SourceSpan| {
+        let line_suffix = if has_stop_field && stop.source == span.source {
+            format!(" (line {line})")
+        } else {
+            String::new()
+        };
+        let title = format!("{subject} at {start_time}, but the run stops at {end}{line_suffix}");
+        let diagnostic = Diagnostic::warning(Code::W201, span, title).label("too late");
+        if has_stop_field {
+            diagnostic.secondary_label(stop, format!("the run stops at {end}"))
+        } else {
+            diagnostic
+        }
+    };
+    let mut warnings = Vec::new();
+    for entry in &scenario.workload {
+        let (RequestSchedule::Once { at: begin } | RequestSchedule::Repeated { from: begin, .. }) =
+            entry.schedule;
+        if begin > end {
+            warnings.push(warning(
+                "this workload entry never runs: it starts",
+                begin,
+                entry.span,
+            ));
+        }
+    }
+    for fault in &scenario.faults {
+        let begin = match &fault.trigger {
+            Some(TriggerSpec::At(begin) | TriggerSpec::Between(begin, _)) => *begin,
+            Some(TriggerSpec::When(_)) | None => continue,
+        };
+        if begin > end {
+            let subject = format!("this fault never fires: {}", fault.kind.display_name());
+            warnings.push(warning(&subject, begin, fault.span));
+        }
+    }
+    warnings
+        .into_iter()
+        .for_each(|diagnostic| f.report(diagnostic));
+}

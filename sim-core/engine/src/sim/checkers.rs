@@ -1,0 +1,313 @@
+//! The property and invariant checkers of a run, and the violations that they have found.
+
+use std::any::Any;
+use std::hash::Hasher;
+
+use kernel::id::NodeId;
+use kernel::invariant::{Invariant, NodeLayer};
+use kernel::port::Port;
+use kernel::property::{
+    CheckResult, Measurement, Moment, Observation, Property, RunEnd, Violation,
+};
+use kernel::time::SimDuration;
+
+use super::cluster::SavedCheckers;
+use super::footprint::accounted_size;
+use super::outcome::PropertyVerdict;
+
+/// The checkers of a run whose top-level port is `P`. Properties observe only the events at that port, not individual
+/// messages. Invariants are checked after every event.
+pub(super) struct Checkers<P: Port> {
+    entries: Vec<CheckerEntry<P>>,
+    /// Index of the first entry that collects metrics instead of checking a property.
+    first_metric_index: usize,
+    /// Whether verdicts include [`PropertyVerdict::recovery_time`].
+    pub(super) measures_recovery: bool,
+    /// Copies of the property checkers, saved by an exploration.
+    saved: Vec<Vec<Box<dyn Property<P>>>>,
+}
+
+struct CheckerEntry<P: Port> {
+    check: Check<P>,
+    within: SimDuration,
+    /// The values that a step invariant extracted before the current event.
+    before: Vec<Box<dyn Any>>,
+    violation: Option<(Moment, Violation)>,
+}
+
+enum Check<P: Port> {
+    /// A property of the port, and a copy of its initial state for resets.
+    Property {
+        property: Box<dyn Property<P>>,
+        initial: Box<dyn Property<P>>,
+    },
+    /// A state invariant, and the number of times that it was evaluated.
+    Invariant {
+        invariant: Invariant,
+        evaluations: u64,
+    },
+}
+
+impl<P: Port> Clone for Check<P> {
+    fn clone(&self) -> Self {
+        match self {
+            Check::Property { property, initial } => Check::Property {
+                property: property.fork(),
+                initial: initial.fork(),
+            },
+            Check::Invariant {
+                invariant,
+                evaluations,
+            } => Check::Invariant {
+                invariant: invariant.clone(),
+                evaluations: *evaluations,
+            },
+        }
+    }
+}
+
+impl<P: Port> Checkers<P> {
+    pub(super) const fn new() -> Self {
+        Checkers {
+            entries: Vec::new(),
+            first_metric_index: usize::MAX,
+            measures_recovery: true,
+            saved: Vec::new(),
+        }
+    }
+
+    /// Returns the estimated memory usage of all checkers and metrics, in bytes.
+    pub(super) fn accounted_bytes(&self) -> u64 {
+        let size = |entry: &CheckerEntry<P>| match &entry.check {
+            Check::Property { property, .. } => accounted_size(property),
+            Check::Invariant { .. } => 0,
+        };
+        // `accounted_size` counts hashed bytes. Checkers consist mostly of maps and short strings, which use about
+        // three bytes of memory per hashed byte.
+        3 * self.entries.iter().map(size).sum::<u64>()
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.entries.is_empty()
+    }
+
+    pub(super) fn watch(&mut self, property: Box<dyn Property<P>>, within: SimDuration) {
+        let initial = property.fork();
+        self.add(Check::Property { property, initial }, within);
+    }
+
+    pub(super) fn watch_invariant(&mut self, invariant: Invariant) {
+        self.add(
+            Check::Invariant {
+                invariant,
+                evaluations: 0,
+            },
+            SimDuration::ZERO,
+        );
+    }
+
+    /// Marks the most recently added property as a metric collector, which can be read during the run.
+    pub(super) fn mark_as_metric(&mut self) {
+        self.first_metric_index = self.first_metric_index.min(self.entries.len() - 1);
+    }
+
+    fn add(&mut self, check: Check<P>, within: SimDuration) {
+        self.entries.push(CheckerEntry {
+            check,
+            within,
+            before: Vec::new(),
+            violation: None,
+        });
+    }
+
+    pub(super) fn fork(&self) -> Self {
+        let fork = |entry: &CheckerEntry<P>| CheckerEntry {
+            check: entry.check.clone(),
+            within: entry.within,
+            before: Vec::new(),
+            violation: entry.violation.clone(),
+        };
+        Checkers {
+            entries: self.entries.iter().map(fork).collect(),
+            first_metric_index: self.first_metric_index,
+            measures_recovery: self.measures_recovery,
+            saved: Vec::new(),
+        }
+    }
+
+    pub(super) fn reset(&mut self) {
+        for entry in &mut self.entries {
+            match &mut entry.check {
+                Check::Property { property, initial } => *property = initial.fork(),
+                Check::Invariant { evaluations, .. } => *evaluations = 0,
+            }
+            entry.violation = None;
+        }
+    }
+
+    pub(super) fn observe(&mut self, moment: Moment, observation: &Observation<'_, P>) {
+        for entry in &mut self.entries {
+            if let (Check::Property { property, .. }, None) = (&mut entry.check, &entry.violation)
+                && let Err(violation) = property.observe(moment, observation)
+            {
+                entry.violation = Some((moment, violation));
+            }
+        }
+    }
+
+    /// Returns whether any invariant that matches `filter` has not been violated yet.
+    pub(super) fn has_unviolated_invariant(&self, filter: fn(&Invariant) -> bool) -> bool {
+        self.entries.iter().any(|entry| match &entry.check {
+            Check::Invariant { invariant, .. } => entry.violation.is_none() && filter(invariant),
+            Check::Property { .. } => false,
+        })
+    }
+
+    /// Saves the values that the step invariants need from the layers of a node that is about to handle an event.
+    pub(super) fn begin_step(&mut self, layers: &[NodeLayer<'_>]) {
+        for entry in &mut self.entries {
+            if let (Check::Invariant { invariant, .. }, None) = (&entry.check, &entry.violation) {
+                entry.before = invariant.project(layers);
+            }
+        }
+    }
+
+    /// Checks the invariants after an event at `node`. `all_layers` holds the layers of all nodes. `after` holds the
+    /// layers of `node` if it has just handled an event, and is empty otherwise.
+    pub(super) fn check_invariants(
+        &mut self,
+        moment: Moment,
+        node: NodeId,
+        [mut all_layers, mut after]: [Vec<NodeLayer<'_>>; 2],
+    ) {
+        // Usually all invariants apply to the same layer. Filtering the layers once here avoids a search for each
+        // invariant.
+        let is_checked = |item: &NodeLayer<'_>| {
+            self.entries.iter().any(|entry| match &entry.check {
+                Check::Invariant { invariant, .. } => invariant.applies_to(item.layer),
+                Check::Property { .. } => false,
+            })
+        };
+        for layers in [&mut all_layers, &mut after] {
+            layers.retain(is_checked);
+        }
+        for entry in &mut self.entries {
+            let before = if after.is_empty() {
+                &[][..]
+            } else {
+                &entry.before
+            };
+            if let (
+                Check::Invariant {
+                    invariant,
+                    evaluations,
+                },
+                None,
+            ) = (&mut entry.check, &entry.violation)
+                && let Some(result) = invariant.check(&all_layers, (node, before, &after))
+            {
+                *evaluations += 1;
+                if let Err(message) = result {
+                    entry.violation = Some((moment, Violation::new(moment, &[node], message)));
+                }
+            }
+        }
+    }
+
+    /// Returns the index of the first invariant for which `is_violated` returns true. Does not record the violation.
+    pub(super) fn find_invariant(&self, is_violated: &dyn Fn(&Invariant) -> bool) -> Option<u32> {
+        let is_match = |entry: &CheckerEntry<P>| matches!(&entry.check, Check::Invariant { invariant, .. } if is_violated(invariant));
+        (0..)
+            .zip(&self.entries)
+            .find_map(|(index, entry)| is_match(entry).then_some(index))
+    }
+
+    fn properties(&self) -> impl Iterator<Item = &dyn Property<P>> {
+        self.entries.iter().filter_map(|entry| match &entry.check {
+            Check::Property { property, .. } => Some(&**property),
+            Check::Invariant { .. } => None,
+        })
+    }
+
+    /// Returns the metrics collected so far.
+    pub(super) fn measure(&self, end: &RunEnd) -> Vec<Measurement> {
+        let collectors = self.entries.iter().skip(self.first_metric_index);
+        let results = collectors.map(|entry| match &entry.check {
+            Check::Property { property, .. } => property.fork().finish(end),
+            Check::Invariant { .. } => CheckResult::NotExercised,
+        });
+        let measurements = results.map(|result| match result {
+            CheckResult::Measured(measurements) => measurements,
+            _ => Vec::new(),
+        });
+        measurements.flatten().collect()
+    }
+
+    pub(super) fn finish(&mut self, end: &RunEnd) -> Vec<PropertyVerdict> {
+        let measures_recovery = self.measures_recovery;
+        let verdict = |entry: &mut CheckerEntry<P>| match entry.violation.take() {
+            Some((moment, violation)) => PropertyVerdict {
+                result: CheckResult::Violated(violation),
+                violated_at: Some(moment),
+                recovery_time: None,
+            },
+            None => {
+                let end = RunEnd {
+                    within: entry.within,
+                    ..end.clone()
+                };
+                match &mut entry.check {
+                    Check::Property { property, .. } if measures_recovery => {
+                        PropertyVerdict::from_property(&mut **property, &end)
+                    }
+                    Check::Property { property, .. } => {
+                        PropertyVerdict::at_end(property.finish(&end))
+                    }
+                    Check::Invariant { evaluations, .. } => {
+                        PropertyVerdict::at_end(CheckResult::held(*evaluations, "state"))
+                    }
+                }
+            }
+        };
+        self.entries.iter_mut().map(verdict).collect()
+    }
+}
+
+impl<P: Port> SavedCheckers for Checkers<P> {
+    fn save(&mut self) -> u32 {
+        self.saved
+            .push(self.properties().map(|it| it.fork()).collect());
+        u32::try_from(self.saved.len() - 1).expect("there should be fewer than 2^32 saved checkers")
+    }
+
+    fn load(&mut self, saved: u32) {
+        let mut copies = self.saved[saved as usize].iter();
+        for entry in &mut self.entries {
+            entry.violation = None;
+            match &mut entry.check {
+                Check::Property { property, .. } => {
+                    *property = copies
+                        .next()
+                        .expect("each property should have a copy")
+                        .fork()
+                }
+                // The explorer evaluates invariants on saved processes.
+                Check::Invariant { evaluations, .. } => *evaluations = 1,
+            }
+        }
+    }
+
+    fn hash_properties(&self, hasher: &mut dyn Hasher) {
+        self.properties().for_each(|it| it.hash_state(hasher));
+    }
+
+    fn first_violation(&self) -> Option<u32> {
+        (0..)
+            .zip(&self.entries)
+            .find_map(|(index, entry)| entry.violation.as_ref().map(|_| index))
+    }
+
+    fn has_state_invariants(&self) -> bool {
+        self.has_unviolated_invariant(|invariant| !invariant.is_step())
+    }
+}

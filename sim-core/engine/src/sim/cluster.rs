@@ -1,0 +1,318 @@
+//! The type-erased interface between the engine and the nodes.
+//!
+//! The engine is not generic over the protocol, so it is compiled only once. All protocol-specific values (programs,
+//! disks, messages, timer names, requests, indications and checkers) are stored behind the [`Cluster`] trait. The
+//! engine refers to a value by its slot in a slab and knows only its digest and size. Calls go only from the engine to
+//! the cluster. Running an event's handler takes a single call, [`Cluster::handle`].
+
+use std::fmt::Display;
+use std::hash::Hasher;
+
+use kernel::canonical::{Digest, digest};
+use kernel::env::Env;
+use kernel::id::NodeId;
+use kernel::port::Group;
+use kernel::property::{Measurement, Moment, RunEnd};
+use kernel::time::{LocalTime, SimDuration, SimTime};
+use kernel::wire;
+use serde::Serialize;
+
+use super::outcome::PropertyVerdict;
+use super::real_time::BootState;
+use super::schedule::ScheduledEvent;
+
+/// A reference to a protocol-specific value: a slot in the slab that stores values of that kind. The holder of the last
+/// reference must free the slot.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ValueRef {
+    /// A network message.
+    Message(u32),
+    /// A timer name.
+    Timer(u32),
+    /// A request from the workload.
+    Request(u32),
+    /// An indication on the node's top-level port.
+    Indication(u32),
+    /// A write to stable storage.
+    Write(u32),
+}
+
+impl ValueRef {
+    /// Returns the slot.
+    pub const fn slot(self) -> u32 {
+        let (ValueRef::Message(slot)
+        | ValueRef::Timer(slot)
+        | ValueRef::Request(slot)
+        | ValueRef::Indication(slot)
+        | ValueRef::Write(slot)) = self;
+        slot
+    }
+}
+
+/// A type-erased [`Event`](kernel::protocol::Event).
+#[derive(Clone, Copy, Debug)]
+pub enum ErasedEvent {
+    /// The node boots. `incarnation` is the number of previous boots.
+    Boot { incarnation: u32 },
+    /// A message arrives. Handling the last copy frees the slot.
+    Message {
+        from: NodeId,
+        slot: u32,
+        is_last_copy: bool,
+    },
+    /// A timer fires. Handling the event frees the slot.
+    Timer(u32),
+    /// The workload issues a request. Handling the event frees the slot.
+    Request(u32),
+    /// The node leaves the group. See [`Protocol::leave`](kernel::protocol::Protocol::leave).
+    Leave,
+}
+
+/// A type-erased [`Effect`](kernel::protocol::Effect), which the engine can queue, discard or execute.
+#[derive(Clone, Copy, Debug)]
+pub enum ErasedEffect {
+    /// Sends a message.
+    Send(Transmission),
+    /// Emits an indication on the top-level port.
+    Indicate { slot: u32, hash: u64 },
+    /// Arms a timer.
+    Arm {
+        slot: u32,
+        hash: u64,
+        duration: SimDuration,
+    },
+    /// Cancels a timer.
+    Disarm { slot: u32, hash: u64 },
+    /// Writes to stable storage.
+    Persist { slot: u32, hash: u64 },
+    /// Emits a mark.
+    Mark(&'static str),
+    /// Sets a gauge.
+    Gauge(&'static str, u64),
+}
+
+impl ErasedEffect {
+    /// Returns the value that the effect refers to, if any.
+    pub const fn value(self) -> Option<ValueRef> {
+        match self {
+            ErasedEffect::Send(transmission) => Some(ValueRef::Message(transmission.body)),
+            ErasedEffect::Indicate { slot, .. } => Some(ValueRef::Indication(slot)),
+            ErasedEffect::Arm { slot, .. } | ErasedEffect::Disarm { slot, .. } => {
+                Some(ValueRef::Timer(slot))
+            }
+            ErasedEffect::Persist { slot, .. } => Some(ValueRef::Write(slot)),
+            ErasedEffect::Mark(_) | ErasedEffect::Gauge(..) => None,
+        }
+    }
+}
+
+/// An outgoing unicast or multicast message.
+#[derive(Clone, Copy, Debug)]
+pub struct Transmission {
+    pub to: Group,
+    /// Slot of the payload.
+    pub body: u32,
+    /// Sequence number of this send at its sender. The numbering continues across restarts.
+    pub ordinal: u32,
+    pub digest: Digest,
+}
+
+/// The environment that a handler sees during one event, and the buffer for its effects.
+#[derive(Clone, Debug)]
+pub struct HandlerContext {
+    pub env: Env,
+    pub effects: Vec<ErasedEffect>,
+}
+
+impl HandlerContext {
+    /// Prepares the environment for a handler of `node`, whose clocks read `now`.
+    #[inline]
+    pub fn set_node_and_clock(&mut self, node: NodeId, now: SimTime) {
+        let local = LocalTime::from_nanos(i64::try_from(now.as_nanos()).unwrap_or(i64::MAX));
+        (self.env.me, self.env.now, self.env.monotonic) = (node, local, local);
+    }
+}
+
+/// A type-erased [`Observation`](kernel::property::Observation).
+#[derive(Clone, Copy, Debug)]
+pub enum ErasedObservation {
+    Requested(NodeId, u32),
+    Indicated(NodeId, u32),
+    Absent(NodeId),
+    Crashed(NodeId),
+    Recovered(NodeId),
+    Byzantine(NodeId),
+    Omitted(NodeId),
+    Disrupted(SimTime),
+    Healed,
+}
+
+/// A value of unknown type that can be displayed and encoded.
+pub trait ErasedValue: Display {
+    /// Encodes the value into `buffer`, replacing its contents.
+    fn encode_into(&self, buffer: &mut Vec<u8>);
+
+    /// Returns the encoded size in bytes.
+    fn size(&self) -> usize;
+
+    /// Returns the hash of the value. See [`digest`].
+    fn hash(&self) -> u64;
+
+    /// Encodes the value into a new vector.
+    fn encode(&self) -> Vec<u8> {
+        let mut bytes = Vec::new();
+        self.encode_into(&mut bytes);
+        bytes
+    }
+}
+
+impl<T: Display + Serialize> ErasedValue for T {
+    fn encode_into(&self, buffer: &mut Vec<u8>) {
+        wire::encode_into(self, buffer);
+    }
+
+    fn size(&self) -> usize {
+        wire::size(self)
+    }
+
+    fn hash(&self) -> u64 {
+        digest(self).hash
+    }
+}
+
+/// The operations on checkers that an exhaustive exploration needs.
+pub trait SavedCheckers {
+    /// Saves a copy of the property checkers, and returns the ID of the copy.
+    fn save(&mut self) -> u32;
+
+    /// Replaces the property checkers with a saved copy, and clears all violations.
+    fn load(&mut self, saved: u32);
+
+    /// Hashes the states of the property checkers.
+    fn hash_properties(&self, hasher: &mut dyn Hasher);
+
+    /// Returns the index of the first checker that has reported a violation.
+    fn first_violation(&self) -> Option<u32>;
+
+    /// Returns whether there are any global or pairwise invariants.
+    fn has_state_invariants(&self) -> bool;
+}
+
+/// The engine's interface to the nodes of a run.
+pub trait Cluster {
+    /// Runs a node's handler for one event and buffers its effects in the context.
+    fn handle(&mut self, node: NodeId, input: ErasedEvent, context: &mut HandlerContext);
+
+    /// Loads the data for the upcoming events into the CPU cache. A large cluster causes many cache misses, but the CPU
+    /// can overlap independent loads. The return value only keeps the loads from being optimized away.
+    fn prefetch(&self, upcoming: &[(NodeId, ScheduledEvent)]) -> u32;
+
+    /// Returns a value for display or encoding.
+    fn value(&self, value: ValueRef) -> &dyn ErasedValue;
+
+    /// Drops a value and frees its slot.
+    fn free(&mut self, value: ValueRef);
+
+    /// Rolls back a node's send counter by `count`, so that the next sends reuse the ordinals of the discarded sends.
+    fn roll_back_sends(&mut self, node: NodeId, count: u32);
+
+    /// Clones a value into a new slot.
+    fn clone_value(&mut self, value: ValueRef) -> ValueRef;
+
+    /// Decodes a message and returns its slot, or `None` if the bytes are malformed.
+    fn decode_message(&mut self, bytes: &[u8]) -> Option<u32>;
+
+    /// Decodes a request and returns its slot and hash, or `None` if the bytes are malformed.
+    fn decode_request(&mut self, bytes: &[u8]) -> Option<(u32, u64)>;
+
+    /// Creates request number `n` (counting from 0) of a job and returns its slot and hash.
+    fn create_request(&mut self, job: u32, n: u64) -> (u32, u64);
+
+    /// Returns whether two slots hold the same timer name.
+    fn is_same_timer(&self, first_slot: u32, second_slot: u32) -> bool;
+
+    /// Builds a new program for a node that restarts.
+    fn rebuild(&mut self, node: NodeId);
+
+    /// Rebuilds the programs, empties the disks and resets the checkers to their initial state. Keeps the jobs. Stops
+    /// building nodes once their size exceeds `memory` bytes; see [`Cluster::built_count`].
+    fn reset(&mut self, nodes: u32, memory: u64);
+
+    /// Returns the number of nodes that were built. This is less than the cluster size if the memory limit was
+    /// exceeded.
+    fn built_count(&self) -> usize;
+
+    /// Returns the estimated size of a node's program and disk, in bytes.
+    fn state_bytes(&self, node: NodeId) -> u64;
+
+    /// Returns the estimated size of all checkers and metrics, in bytes.
+    fn checker_bytes(&self) -> u64;
+
+    /// Returns whether a slow disk delays a write. See
+    /// [`Disk::waits_for_device`](kernel::disk::Disk::waits_for_device).
+    fn waits_for_device(&self, write: u32) -> bool;
+
+    /// Applies a write to a node's disk and frees the slot.
+    fn apply_write(&mut self, node: NodeId, write: u32);
+
+    /// Erases a node's disk.
+    fn wipe_disk(&mut self, node: NodeId);
+
+    /// Restores a node's disk from an earlier incarnation. Returns `false` if the data cannot be decoded.
+    fn restore(&mut self, boot_state: &BootState) -> bool;
+
+    /// Returns the encoded contents of a node's disk.
+    fn disk(&self, node: NodeId) -> Vec<u8>;
+
+    /// Passes an observation to the checkers.
+    fn observe(&mut self, moment: Moment, observation: ErasedObservation);
+
+    /// Saves the values that invariants over state transitions need from a node's state before an event.
+    fn begin_step(&mut self, node: NodeId);
+
+    /// Checks the invariants against the states of all nodes after an event at `node`.
+    fn check_invariants(&mut self, moment: Moment, node: NodeId, is_up: &dyn Fn(NodeId) -> bool);
+
+    /// Omits [`PropertyVerdict::recovery_time`] from all later verdicts.
+    fn skip_recovery_times(&mut self);
+
+    /// Returns the final verdicts. Each checker receives `end` with [`RunEnd::within`] set to its own time bound.
+    fn finish(&mut self, end: &RunEnd) -> Vec<PropertyVerdict>;
+
+    /// Returns the metrics as if the run ended now.
+    fn measure(&self, end: &RunEnd) -> Vec<Measurement>;
+
+    /// Returns the verdicts that [`Cluster::finish`] would return now, without modifying the checkers.
+    fn verdicts(&self, end: &RunEnd) -> Vec<PropertyVerdict>;
+
+    /// Returns a human-readable dump of a node's program and disk. An empty disk is omitted.
+    fn format_state(&self, node: NodeId) -> String;
+
+    /// Returns whether the programs cannot be cloned, compared or hashed.
+    fn is_opaque(&self) -> bool;
+
+    /// Hashes a node's program and disk.
+    fn hash_process(&self, node: NodeId, hasher: &mut dyn Hasher);
+
+    /// Saves a copy of a node's program and disk, and returns the ID of the copy.
+    fn save_process(&mut self, node: NodeId) -> u32;
+
+    /// Replaces a node's program and disk with a saved copy.
+    fn load_process(&mut self, node: NodeId, saved: u32);
+
+    /// Returns whether a node's program and disk equal a saved copy.
+    fn equals_saved_process(&self, node: NodeId, saved: u32) -> bool;
+
+    /// Returns the index of a step invariant that the saved processes before and after a step of `node` violate.
+    fn check_saved_step(&self, node: NodeId, before_and_after: [u32; 2]) -> Option<u32>;
+
+    /// Returns the index of another invariant that is violated after a step of `node`. `processes` holds the saved
+    /// process of each node, and whether the node is up.
+    fn check_saved_state(&self, node: NodeId, processes: &[(u32, bool)]) -> Option<u32>;
+
+    /// Returns the checkers.
+    fn checkers(&mut self) -> &mut dyn SavedCheckers;
+
+    /// Returns the number of occupied slots.
+    fn occupied_slots(&self) -> usize;
+}

@@ -1,0 +1,404 @@
+//! The engine state and event dispatch.
+//!
+//! The engine is not generic over the protocol, so it is compiled only once. Its state is divided into components:
+//!
+//! * [`Scheduler`]: the virtual clock and the future event list.
+//! * [`NetworkState`]: the network model and the messages in flight.
+//! * [`Processes`]: the status and active faults of each node.
+//! * [`Timers`]: the armed timers.
+//! * [`Workload`]: the request arrival times.
+//! * [`Faults`]: the faults to inject and their triggers.
+//! * [`EventLog`]: event numbers, counters and the trace.
+//! * [`Cluster`]: the nodes' programs and all other protocol-specific values.
+//!
+//! The event loop is in `run.rs` and the effect interpreter in `interpret.rs`. The send path is in `net/send.rs` and
+//! `net/transit.rs`, and the receive path in `net/receive.rs`.
+
+use std::rc::Rc;
+
+use kernel::env::{ChoiceSource, Env};
+use kernel::id::NodeId;
+use kernel::property::Moment;
+use kernel::random::{DrawKey, Purpose};
+use kernel::time::SimTime;
+
+use super::activity::{Activity, CurrentActivity};
+use super::cluster::{Cluster, ErasedEvent, ErasedObservation, HandlerContext, ValueRef};
+use super::event_log::{EventKind, EventLog};
+use super::expiries::ScriptedTimers;
+use super::faults::Faults;
+use super::faults::fault::late_joiners;
+use super::idle::IdlePeriod;
+use super::interleaving::{InterleavingState, StepInputs};
+use super::interpret::EventCause;
+use super::net::NetworkState;
+use super::outcome::{Counters, StopReason};
+use super::processes::Processes;
+use super::processes::busy::PendingInput;
+use super::processes::fault_state::NodeFlags;
+use super::real_time::RealTimeState;
+use super::run::{FIRST_MEMORY_CHECK, RunState};
+use super::schedule::{ScheduledEvent, Scheduler};
+use super::setup::{Limits, Setup};
+use super::timers::Timers;
+use super::workload::{JobSchedule, Workload};
+use crate::trace::{Recorder, StringId, TraceEvent, TraceEventKind};
+
+/// The state of one run. `C` is a concrete cluster type during construction, and `dyn Cluster` in the code that
+/// executes the run.
+pub struct Engine<'s, C: ?Sized> {
+    pub(super) limits: Limits,
+    pub(super) scheduler: Scheduler,
+    pub(super) net: NetworkState,
+    pub(super) processes: Processes,
+    pub(super) timers: Timers,
+    /// The scripted times at which timers may fire, or `None` if timers fire at their deadlines.
+    pub(super) expiries: Option<Rc<ScriptedTimers>>,
+    pub(super) workload: Workload,
+    pub(super) faults: Faults,
+    pub(super) event_log: EventLog<'s>,
+    pub(super) step: HandlerContext,
+    pub(super) idle_period: IdlePeriod,
+    /// The interleaving that the run follows or will follow, if any.
+    pub(super) interleaving: Option<Box<InterleavingState>>,
+    /// The inputs of the current step of the interleaving.
+    pub(super) step_inputs: Option<Box<StepInputs>>,
+    /// Whether handlers take the slow path, because invariants are checked or an interleaving has started.
+    pub(super) inspects_handlers: bool,
+    /// The last measured size of the node states and the overlay, in bytes. If the memory limit was hit during startup,
+    /// the size is extrapolated to the whole cluster.
+    pub(super) state_bytes: u64,
+    /// The next measurement of `state_bytes` happens at this event number.
+    pub(super) next_memory_check: u64,
+    /// State of real-time mode, or `None` in a simulation.
+    pub(super) real_time: Option<RealTimeState>,
+    pub(super) activity: CurrentActivity,
+    pub(super) run_state: RunState,
+    /// Must be the last field, so that `&mut Engine<TypedCluster<P>>` can be unsized to `&mut AnyEngine`.
+    pub(super) cluster: C,
+}
+
+/// An engine with the protocol type erased. Nearly all engine methods are defined on this type.
+pub type AnyEngine<'s> = Engine<'s, dyn Cluster + 's>;
+
+impl<'s, C> Engine<'s, C> {
+    pub(super) fn new(mut setup: Setup, real_time: Option<RealTimeState>, cluster: C) -> Self {
+        let (base, start_time) = real_time
+            .as_ref()
+            .map_or((0, SimTime::ZERO), RealTimeState::id_offset_and_start_time);
+        setup.limits.max_events = setup.limits.max_events.saturating_add(base);
+        let choice_seed = real_time
+            .as_ref()
+            .map_or(setup.seed, RealTimeState::choice_seed);
+        let mut env = environment(&setup, choice_seed);
+        env.is_real_time = real_time.is_some();
+        let net = NetworkState::new(&setup, real_time.is_some());
+        Engine {
+            limits: setup.limits,
+            scheduler: Scheduler::new(net.model(), start_time),
+            processes: Processes::new(setup.nodes, setup.seed, setup.timers_first),
+            timers: Timers::default(),
+            expiries: setup.expiries.map(Rc::new),
+            workload: Workload::new(setup.seed),
+            event_log: EventLog::new(base, setup.fault_count),
+            faults: Faults::new(setup.faults, setup.fault_count, net.model().gst()),
+            net,
+            step: HandlerContext {
+                env,
+                effects: Vec::new(),
+            },
+            idle_period: IdlePeriod::default(),
+            interleaving: setup
+                .interleaving
+                .filter(|_| real_time.is_none())
+                .map(InterleavingState::new),
+            step_inputs: None,
+            inspects_handlers: false,
+            state_bytes: 0,
+            next_memory_check: FIRST_MEMORY_CHECK,
+            real_time,
+            activity: CurrentActivity::default(),
+            run_state: RunState::Ready,
+            cluster,
+        }
+    }
+}
+
+impl<'s> AnyEngine<'s> {
+    /// Starts recording a trace. Recording does not change the execution. If a message is already in flight, the trace
+    /// does not link its arrival to a send event.
+    pub fn record(&mut self, recorder: Recorder<'s>) {
+        self.event_log.start_recording(recorder);
+    }
+}
+
+impl AnyEngine<'_> {
+    /// Publishes the engine's current activity through `activity`, for a sampling profiler.
+    pub fn report_activity_to(&mut self, activity: CurrentActivity) {
+        self.activity = activity;
+    }
+
+    /// Omits [`recovery_time`](super::PropertyVerdict::recovery_time) from the verdicts. Measuring it evaluates each
+    /// liveness property about twenty more times.
+    pub fn skip_recovery_times(&mut self) {
+        self.cluster.skip_recovery_times();
+    }
+
+    /// Returns the time and number of the latest event. After a panic, this is the event whose handler panicked.
+    #[must_use]
+    pub fn position(&self) -> Moment {
+        self.moment(self.event_log.last_event())
+    }
+
+    /// Returns the counters of the run so far.
+    #[must_use]
+    pub const fn counters(&self) -> &Counters {
+        self.event_log.counters()
+    }
+
+    /// Boots a node from the contents of its disk.
+    pub(super) fn boot(&mut self, node: NodeId, cause: EventCause) {
+        let incarnation = self.processes.incarnation(node);
+        self.handle(node, ErasedEvent::Boot { incarnation }, cause);
+    }
+
+    /// Pops the next event and dispatches it.
+    #[inline]
+    pub(super) fn step(&mut self) {
+        let Some((at, node, scheduled)) = self.scheduler.pop() else {
+            return;
+        };
+        self.activity.set(Activity::Engine);
+        let previous_time = self.scheduler.now();
+        // In real-time mode an event can be processed late, but never early.
+        self.scheduler.advance(at);
+        match scheduled {
+            ScheduledEvent::Message(_) | ScheduledEvent::Unicast(_)
+                if self.is_busy_or_slow(node) =>
+            {
+                self.enqueue_or_process(node, PendingInput::Event(scheduled));
+            }
+            ScheduledEvent::Message(_) | ScheduledEvent::Unicast(_) => self.arrive(node, scheduled),
+            ScheduledEvent::Timer(slot) if !self.timers.is_armed(slot) => {
+                self.fire_timer(node, slot);
+                let events = self.event_log.last_event();
+                self.idle_period.extend(previous_time, events, events);
+            }
+            ScheduledEvent::Timer(_) if self.is_missed_timer(at) => {
+                self.scheduler.push(self.scheduler.now(), node, scheduled)
+            }
+            ScheduledEvent::Timer(_) if self.is_busy_or_slow(node) => {
+                self.enqueue_or_process(node, PendingInput::Event(scheduled))
+            }
+            ScheduledEvent::Timer(slot) => self.fire_timer(node, slot),
+            ScheduledEvent::Job(slot) => self.on_job_due(node, slot, at),
+            ScheduledEvent::Fault(slot) => self.on_fault_due(slot, previous_time),
+            ScheduledEvent::Departure(to) => {
+                if !self.on_departure_due(node, NodeId(to)) {
+                    let events = self.event_log.last_event();
+                    self.idle_period.extend(previous_time, events, events);
+                }
+            }
+            ScheduledEvent::Resume => self.resume(node),
+            ScheduledEvent::Step => self.on_step_due(),
+        }
+    }
+
+    /// Returns whether events at the node have to wait or take time to process.
+    #[inline]
+    pub(super) fn is_busy_or_slow(&self, node: NodeId) -> bool {
+        self.processes
+            .has_any_flag(node, NodeFlags::BUSY.with(NodeFlags::SLOW))
+    }
+
+    /// Handles the queue entry of a timer. The timer fires unless it was canceled.
+    pub(super) fn fire_timer(&mut self, node: NodeId, slot: u32) {
+        let Some(expired) = self.timers.expire(node, slot) else {
+            self.cluster.free(ValueRef::Timer(slot));
+            return;
+        };
+        self.event_log.counters_mut().timers += 1;
+        let event = self.event(EventKind::Timer, node, expired.hash);
+        self.trace_event(event, expired.cause, node, |summarize| {
+            TraceEventKind::Timer(summarize(ValueRef::Timer(slot)))
+        });
+        let depth = expired.depth;
+        self.handle(node, ErasedEvent::Timer(slot), EventCause { event, depth });
+    }
+
+    /// Adds a job to the workload and schedules its first requests.
+    pub(super) fn add_job(&mut self, job: JobSchedule) {
+        let slot = self.workload.add(job);
+        self.start_job(slot);
+        // The new job wakes up a quiescent run.
+        if matches!(self.run_state, RunState::Stopped(StopReason::Quiescent, _)) {
+            self.run_state = RunState::Running;
+        }
+    }
+
+    /// Schedules the first request of a job at each of its nodes. Each node gets a separate queue entry, so that the
+    /// limits are checked between requests.
+    pub(super) fn start_job(&mut self, slot: u32) {
+        let start_time = self.start_time().max(self.scheduler.now());
+        for (node, at) in self.workload.start(slot, start_time.as_nanos()) {
+            if self.is_local(node) {
+                self.scheduler
+                    .push(SimTime::from_nanos(at), node, ScheduledEvent::Job(slot));
+            }
+        }
+    }
+
+    fn on_job_due(&mut self, node: NodeId, slot: u32, at: SimTime) {
+        if self.is_workload_stopped() {
+            return;
+        }
+        let (n, next_at) = self.workload.advance(slot, node, at.as_nanos());
+        if let Some(at) = next_at {
+            self.scheduler
+                .push(SimTime::from_nanos(at), node, ScheduledEvent::Job(slot));
+        }
+        if self.is_busy_or_slow(node) {
+            self.enqueue_or_process(node, PendingInput::Job(slot, n));
+        } else {
+            self.issue_job_request(node, slot, n);
+        }
+    }
+
+    /// Issues the `n`-th request (counting from 0) of a job to a node.
+    pub(super) fn issue_job_request(&mut self, node: NodeId, job: u32, n: u64) {
+        let number = self.workload.request_number(job, node, n);
+        let (slot, hash) = self.cluster.create_request(job, number);
+        self.deliver_request(node, slot, hash);
+    }
+
+    /// Delivers a request to a node. The request is skipped if the node is down.
+    pub(super) fn deliver_request(&mut self, node: NodeId, slot: u32, hash: u64) {
+        let request = ValueRef::Request(slot);
+        if !self.processes.is_up(node) {
+            self.event_log.counters_mut().requests_to_crashed += 1;
+            let event = self.event(EventKind::Skip, node, hash);
+            self.trace_event(event, 0, node, |summarize| {
+                TraceEventKind::Skip(summarize(request))
+            });
+            return self.cluster.free(request);
+        }
+        self.event_log.counters_mut().requests += 1;
+        let event = self.event(EventKind::Request, node, hash);
+        self.trace_event(event, 0, node, |summarize| {
+            TraceEventKind::Request(summarize(request))
+        });
+        self.observe(event, ErasedObservation::Requested(node, slot));
+        self.handle(
+            node,
+            ErasedEvent::Request(slot),
+            EventCause { event, depth: 0 },
+        );
+    }
+
+    /// Assigns the next event number and hashes the event into the fingerprint.
+    #[inline]
+    pub(super) fn event(&mut self, kind: EventKind, node: NodeId, detail: u64) -> u64 {
+        self.event_log
+            .register_event(self.scheduler.now(), kind, node, detail)
+    }
+
+    /// Pairs an event number with the current time.
+    #[inline]
+    pub(super) fn moment(&self, event: u64) -> Moment {
+        Moment {
+            at: self.scheduler.now(),
+            event,
+        }
+    }
+
+    /// Records that a fault fired (had an effect) in `event`.
+    pub(super) fn record_fault_effect(&mut self, fault: u32, event: u64) {
+        let moment = self.moment(event);
+        self.event_log.count_fault(fault, moment);
+        self.suspend_deadlines_on_first_effect(fault, event);
+    }
+
+    /// Appends an event to the trace if a trace is being recorded. `make_kind` builds the [`TraceEventKind`]. Its
+    /// argument is a function that returns the summary of a value.
+    #[inline(always)]
+    pub(super) fn trace_event(
+        &mut self,
+        id: u64,
+        cause: u64,
+        node: NodeId,
+        make_kind: impl FnOnce(&mut dyn FnMut(ValueRef) -> StringId) -> TraceEventKind,
+    ) {
+        if self.event_log.is_recording() {
+            self.record_trace_event(id, cause, node, make_kind);
+        }
+    }
+
+    #[cold]
+    fn record_trace_event(
+        &mut self,
+        id: u64,
+        cause: u64,
+        node: NodeId,
+        make_kind: impl FnOnce(&mut dyn FnMut(ValueRef) -> StringId) -> TraceEventKind,
+    ) {
+        let Some(recorder) = self.event_log.recorder() else {
+            return;
+        };
+        let previous_activity = self.activity.read();
+        self.activity.set(Activity::Trace);
+        let cluster = &self.cluster;
+        let make_kind = make_kind(&mut |value| recorder.intern_summary(cluster.value(value)));
+        recorder.record(TraceEvent {
+            id,
+            cause,
+            at: self.scheduler.now(),
+            node,
+            kind: make_kind,
+        });
+        self.activity.set(previous_activity);
+    }
+
+    /// Passes an observation to the checkers.
+    pub(super) fn observe(&mut self, event: u64, observation: ErasedObservation) {
+        self.activity.set(Activity::Properties);
+        let moment = self.moment(event);
+        if let Some(gst) = self.faults.take_unreported_gst() {
+            let at = SimTime::ZERO;
+            self.cluster
+                .observe(Moment { at, event }, ErasedObservation::Disrupted(gst));
+        }
+        if let Some(at) = self.faults.take_elapsed_gst(moment.at) {
+            self.cluster
+                .observe(Moment { at, event }, ErasedObservation::Healed);
+        }
+        self.cluster.observe(moment, observation);
+        self.activity.set(Activity::Engine);
+    }
+
+    /// Checks the invariants against the node states after an event at `node`.
+    #[cold]
+    pub(super) fn check_invariants(&mut self, node: NodeId, event: u64) {
+        self.activity.set(Activity::Properties);
+        let (moment, processes) = (self.moment(event), &self.processes);
+        self.cluster
+            .check_invariants(moment, node, &|node| processes.is_up(node));
+        self.activity.set(Activity::Engine);
+    }
+}
+
+/// Creates the handler environment. `choice_seed` is the seed for the protocol's random choices.
+pub(super) fn environment(setup: &Setup, choice_seed: u64) -> Env {
+    let choices = ChoiceSource::Keyed {
+        key: DrawKey::new(choice_seed, Purpose::Choice),
+        choice_count: 0,
+    };
+    let mut env = Env::new(NodeId(0), setup.nodes, choices);
+    env.overlay = setup.network.overlay.clone();
+    env.late_joiners = late_joiners(&setup.faults).into_keys().collect();
+    env
+}
+
+/// Converts an index to a node ID.
+pub(super) fn node_id(index: usize) -> NodeId {
+    NodeId(u32::try_from(index).expect("node index should fit in a u32"))
+}

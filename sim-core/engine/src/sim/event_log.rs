@@ -1,0 +1,246 @@
+//! Event numbering, counters and trace recording. Every event is numbered and hashed into the fingerprint, whether or
+//! not a trace is recorded.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+use kernel::canonical::{Digest, StableHasher};
+use kernel::id::NodeId;
+use kernel::port::Group;
+use kernel::property::Moment;
+use kernel::time::SimTime;
+
+use super::gauges::Gauges;
+use super::outcome::{Counters, FaultCount, MarkCount, MessageCount};
+use crate::trace::{Recorder, Trace};
+
+/// Event kinds as hashed into the fingerprint. Never change an existing discriminant; only append new ones.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum EventKind {
+    Request = 1,
+    Deliver = 2,
+    Send = 3,
+    Recv = 4,
+    Drop = 5,
+    Lost = 6,
+    Duplicate = 7,
+    Crash = 8,
+    Arm = 9,
+    Disarm = 10,
+    Timer = 11,
+    Persist = 12,
+    Mark = 13,
+    Skip = 14,
+    Panic = 15,
+    Corrupted = 16,
+    Undecodable = 17,
+    Overflow = 18,
+    Partitioned = 19,
+    Hold = 20,
+    SendOmitted = 21,
+    ReceiveOmitted = 22,
+    NoChannel = 23,
+    Recover = 24,
+    Fault = 25,
+    FaultEnd = 26,
+    ByzantineAction = 27,
+    ForgeryRejected = 28,
+    Absent = 29,
+    Join = 30,
+    Log = 31,
+    SenderCrashed = 32,
+}
+
+impl EventKind {
+    /// Packs the kind (at most 255) and the node into one word. The word is rotated so that neither value overlaps the
+    /// low bits of the timestamp.
+    const fn tag(self, node: NodeId) -> u64 {
+        ((self as u64) << 32 | node.0 as u64).rotate_left(24)
+    }
+}
+
+/// The event numbers, fingerprint, counters and optional trace recorder of a run.
+pub(super) struct EventLog<'s> {
+    /// Offset of event and message numbers. The first number is `number_offset + 1`.
+    number_offset: u64,
+    /// Numbers of the latest event and the latest message.
+    last_event: u64,
+    last_message: u64,
+    fingerprint: StableHasher,
+    counters: Counters,
+    marks: BTreeMap<&'static str, MarkCount>,
+    /// Number of times that each fault had an effect, indexed by fault number.
+    faults: Vec<FaultCount>,
+    recorder: Option<Recorder<'s>>,
+    /// Gauge statistics, if gauge tracking is enabled.
+    gauges: Option<Gauges>,
+}
+
+impl<'s> EventLog<'s> {
+    /// Creates an empty log with counters for the fault numbers `0..faults`.
+    pub(super) fn new(number_offset: u64, faults: u32) -> Self {
+        EventLog {
+            number_offset,
+            last_event: number_offset,
+            last_message: number_offset,
+            fingerprint: StableHasher::default(),
+            counters: Counters::default(),
+            marks: BTreeMap::new(),
+            faults: vec![FaultCount::default(); faults as usize],
+            recorder: None,
+            gauges: None,
+        }
+    }
+
+    /// Resets the log for a new run. Keeps the gauge settings and drops the recorder.
+    pub(super) fn reset(&mut self, faults: u32) {
+        let gauges = self.gauges.as_ref().map(Gauges::cleared);
+        *self = EventLog::new(0, faults);
+        self.gauges = gauges;
+    }
+
+    /// Starts recording a trace.
+    pub(super) fn start_recording(&mut self, recorder: Recorder<'s>) {
+        self.recorder = Some(recorder);
+    }
+
+    /// Returns the trace recorder, if there is one.
+    #[inline]
+    pub(super) const fn recorder(&mut self) -> Option<&mut Recorder<'s>> {
+        self.recorder.as_mut()
+    }
+
+    /// Stops recording and returns the trace. Returns `None` if no recorder kept the trace in memory.
+    pub(super) fn end_recording(&mut self) -> Option<Trace> {
+        self.recorder.take().and_then(Recorder::finish)
+    }
+
+    /// Enables gauge tracking and returns the gauges.
+    pub(super) fn enable_gauges(&mut self) -> &mut Gauges {
+        self.gauges.get_or_insert_default()
+    }
+
+    /// Returns the gauges, if gauge tracking is enabled.
+    #[inline]
+    pub(super) const fn gauges(&mut self) -> Option<&mut Gauges> {
+        self.gauges.as_mut()
+    }
+
+    pub(super) const fn counters(&self) -> &Counters {
+        &self.counters
+    }
+
+    /// Returns the counters for updating. The code that causes an event is responsible for counting it.
+    #[inline]
+    pub(super) const fn counters_mut(&mut self) -> &mut Counters {
+        &mut self.counters
+    }
+
+    /// Returns the number of the latest event.
+    #[inline]
+    pub(super) const fn last_event(&self) -> u64 {
+        self.last_event
+    }
+
+    /// Returns the number of events so far.
+    pub(super) const fn event_count(&self) -> u64 {
+        self.last_event - self.number_offset
+    }
+
+    #[inline]
+    pub(super) const fn is_recording(&self) -> bool {
+        self.recorder.is_some()
+    }
+
+    /// Assigns the next event number and hashes the event into the fingerprint.
+    #[inline]
+    pub(super) fn register_event(
+        &mut self,
+        now: SimTime,
+        kind: EventKind,
+        node: NodeId,
+        detail: u64,
+    ) -> u64 {
+        self.last_event += 1;
+        self.fingerprint.write_word(now.as_nanos() ^ kind.tag(node));
+        self.fingerprint.write_word(detail);
+        self.last_event
+    }
+
+    /// Assigns numbers to the copies of a message (one copy per receiver), updates the counters and hashes the send
+    /// into the fingerprint. Returns the event number and the message number of the first copy.
+    #[inline(always)] // Most of the arithmetic folds away for a unicast.
+    pub(super) fn register_send(
+        &mut self,
+        now: SimTime,
+        from: NodeId,
+        to: Group,
+        indices: Range<u32>,
+        to_others: u64,
+        digest: &Digest,
+    ) -> (u64, u64) {
+        let copies = u64::from(indices.end - indices.start);
+        let first = (self.last_event + 1, self.last_message + 1);
+        self.last_event += copies;
+        self.last_message += copies;
+        self.counters.messages += to_others;
+        let kind_count = MessageCount {
+            to_others,
+            with_self: copies,
+        };
+        self.counters.kinds.add(digest.kind, kind_count);
+        self.counters.messages_with_self += copies;
+        self.counters.bytes += to_others * u64::from(digest.size);
+        let tag = EventKind::Send.tag(from);
+        self.fingerprint.write_word(now.as_nanos() ^ tag);
+        self.fingerprint.write_word(digest.hash);
+        self.fingerprint
+            .write_word(u64::from(indices.start) << 32 | u64::from(indices.end));
+        if let Group::One(to) = to {
+            self.fingerprint.write_word(u64::from(to.0));
+        }
+        first
+    }
+
+    /// Records that `fault` had an effect at `moment`. Does nothing if there is no counter for that fault number.
+    pub(super) fn count_fault(&mut self, fault: u32, moment: Moment) {
+        if let Some(count) = self.faults.get_mut(fault as usize) {
+            count.fired += 1;
+            count.first.get_or_insert(moment);
+        }
+    }
+
+    /// Records that a fault has begun.
+    pub(super) fn begin_fault(&mut self, fault: u32) {
+        if let Some(count) = self.faults.get_mut(fault as usize) {
+            count.has_begun = true;
+        }
+    }
+
+    /// Counts a mark emitted by `node`.
+    pub(super) fn count_mark(&mut self, name: &'static str, node: NodeId, moment: Moment) {
+        let count = self.marks.entry(name).or_insert(MarkCount {
+            count: 0,
+            first: moment,
+            node,
+            last: (moment, node),
+        });
+        count.count += 1;
+        count.last = (moment, node);
+    }
+
+    pub(super) fn marks(&self) -> &BTreeMap<&'static str, MarkCount> {
+        &self.marks
+    }
+
+    pub(super) fn faults(&self) -> &[FaultCount] {
+        &self.faults
+    }
+
+    /// Returns the fingerprint of all events so far, combined with the results of the protocol's random choices.
+    pub(super) fn fingerprint(&self, choice_hash: StableHasher) -> u64 {
+        let mut fingerprint = self.fingerprint;
+        fingerprint.write_word(choice_hash.finish());
+        fingerprint.finish()
+    }
+}

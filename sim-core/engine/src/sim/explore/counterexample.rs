@@ -1,0 +1,135 @@
+//! Converts a path through the state space to an interleaving.
+
+use std::collections::BTreeMap;
+use std::mem::discriminant;
+
+use kernel::time::SimDuration;
+
+use super::local::{Input, Locals};
+use super::transitions::System;
+use super::{Abort, Counterexample, Start, Violated};
+use crate::sim::engine::node_id;
+use crate::sim::interleaving::{
+    InterleavingStep, PendingKind, STEP_INTERVAL, StepAction, short_digest,
+};
+
+/// A violation, and the transitions from the initial state that lead to it.
+pub(super) struct Path {
+    pub(super) violated: Violated,
+    pub(super) transitions: Vec<u32>,
+    pub(super) is_quiescent: bool,
+}
+
+/// Follows `path` from the initial state `words`, and describes each transition as a step.
+pub(super) fn counterexample(
+    system: &mut System<'_, '_>,
+    start: &Start,
+    mut words: Vec<u32>,
+    path: &Path,
+) -> Result<Counterexample, Abort> {
+    let (mut steps, mut transitions, mut end) = (Vec::new(), Vec::new(), start.at);
+    let cluster = &system.locals.engine.cluster;
+    // The duration of each armed timer, by node and encoding.
+    let mut durations = BTreeMap::new();
+    for pending in &start.pending {
+        if let PendingKind::Timer { duration, .. } = pending.kind {
+            durations.insert(
+                (pending.node, cluster.value(pending.value).encode()),
+                duration,
+            );
+        }
+    }
+    for index in &path.transitions {
+        let state = system.state(&words);
+        system.expand(state, &mut transitions)?;
+        let (transition, locals) = (transitions[*index as usize], &system.locals);
+        let (node, local) = (
+            node_id(transition.node),
+            &locals.states[state.locals[transition.node] as usize],
+        );
+        let timer_key = |timer: u32| {
+            (
+                node,
+                locals
+                    .engine
+                    .cluster
+                    .value(locals.values[timer as usize])
+                    .encode(),
+            )
+        };
+        let message = |id: u32, action: fn(_) -> StepAction| {
+            let message = locals.messages[id as usize];
+            (action(message.from), Some(message.value))
+        };
+        let (action, value) = match transition.input {
+            Input::Boot => (StepAction::Boot, None),
+            Input::Request => (
+                StepAction::Request,
+                Some(locals.requests[node.index()][local.remaining_requests - 1]),
+            ),
+            Input::Timer(timer) => {
+                end = end.after(
+                    durations
+                        .remove(&timer_key(timer))
+                        .unwrap_or(SimDuration::ZERO),
+                );
+                (StepAction::Fire, Some(timer))
+            }
+            Input::Loopback => (StepAction::Deliver(node), Some(local.loopback[0])),
+            Input::Deliver(id) => message(id, StepAction::Deliver),
+            Input::Lose(id) => message(id, StepAction::Drop),
+            Input::Crash => (StepAction::Crash, None),
+            Input::Restart => (StepAction::Restart, None),
+        };
+        let mut step = InterleavingStep::new(action, node);
+        if let Some(value) = value {
+            (step.text, step.digest) = describe(locals, value);
+        }
+        if let (Input::Deliver(id), None) = (transition.input, transition.removed) {
+            let (action, _) = message(id, StepAction::Duplicate);
+            steps.push(InterleavingStep {
+                action,
+                ..step.clone()
+            });
+        }
+        let witness = &locals.witnesses[transition.outcome as usize];
+        durations.extend(
+            witness
+                .armed
+                .iter()
+                .map(|(timer, duration)| (timer_key(*timer), *duration)),
+        );
+        (step.choices, step.crash_after) = (witness.choices.clone(), witness.crash_after);
+        if step != InterleavingStep::new(StepAction::Boot, node) {
+            steps.push(step);
+        }
+        let mut next = Vec::new();
+        system.write_successor(state, &transition, &mut next);
+        words = next;
+    }
+    let timed_steps = steps.iter().filter(|step| step.action != StepAction::Boot);
+    Ok(Counterexample {
+        violated: path.violated,
+        after: start.event,
+        end: end.after(STEP_INTERVAL.saturating_mul(timed_steps.count() as u64)),
+        steps,
+        is_quiescent: path.is_quiescent,
+    })
+}
+
+/// Returns the text of a value, and its digest if another value of the same kind has the same text.
+fn describe(locals: &Locals<'_, '_>, id: u32) -> (String, Option<u32>) {
+    let (cluster, value) = (&locals.engine.cluster, locals.values[id as usize]);
+    let text = cluster.value(value).to_string();
+    let others = locals
+        .values
+        .iter()
+        .filter(|other| discriminant(*other) == discriminant(&value) && **other != value);
+    let is_ambiguous = others
+        .into_iter()
+        .any(|other| cluster.value(*other).to_string() == text);
+    (
+        text,
+        is_ambiguous.then(|| short_digest(cluster.value(value))),
+    )
+}

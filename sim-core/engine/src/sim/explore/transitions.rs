@@ -1,0 +1,339 @@
+//! Global states and the transitions between them.
+
+use kernel::random::mix;
+use kernel::time::SimTime;
+
+use super::local::{Input, Locals, Status, Step};
+use super::observers::{CheckerStep, Observers};
+use super::{Abort, Bounds, Interner, Mode, Part, Start, Violated, to_id};
+
+/// The number of words that precede the local states: the IDs of the [`Shared`] part and of the checkers.
+const HEADER: usize = 2;
+
+/// The part of a global state that belongs to no node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+struct Shared {
+    remaining: Bounds,
+    /// The reading of all clocks. It advances when a timer fires, by the duration of that timer, so that the order of
+    /// firings does not matter.
+    clock: SimTime,
+}
+
+/// A global state: the header, one local state per node, and the messages in flight. The messages are sorted by ID, or
+/// by channel and then in send order if the channels are FIFO.
+#[derive(Clone, Copy)]
+pub(super) struct State<'w> {
+    shared: u32,
+    pub(super) checkers: u32,
+    pub(super) locals: &'w [u32],
+    in_flight: &'w [u32],
+}
+
+/// A step from one global state to another.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Transition {
+    pub(super) fingerprint: u64,
+    pub(super) node: usize,
+    pub(super) input: Input,
+    pub(super) outcome: u32,
+    shared: u32,
+    checkers: u32,
+    /// The position of the message that leaves the network. It is `None` for the delivery of a duplicate.
+    pub(super) removed: Option<u32>,
+    pub(super) violated: Option<Violated>,
+}
+
+/// The transition relation.
+pub(super) struct System<'e, 's> {
+    pub(super) locals: Locals<'e, 's>,
+    pub(super) observers: Observers,
+    shared: Interner<Shared>,
+    nodes: usize,
+    is_fifo: bool,
+    is_reduced: bool,
+    pub(super) reached_timer_bound: bool,
+    scratch: Vec<u32>,
+}
+
+/// The source state of the transitions that are being generated.
+#[derive(Clone, Copy)]
+struct Source<'w> {
+    state: State<'w>,
+    fingerprint: u64,
+    shared: Shared,
+}
+
+impl<'e, 's> System<'e, 's> {
+    /// Returns the system, its initial state, and the property that this state violates, if any.
+    pub(super) fn new(
+        mut locals: Locals<'e, 's>,
+        start: &Start,
+        bounds: Bounds,
+        mode: Mode,
+    ) -> Result<(Self, Vec<u32>, Option<u32>), Abort> {
+        let (states, in_flight) = locals.initial(start);
+        let (observers, checkers) = Observers::new(&mut locals, start, mode)?;
+        let system = System {
+            locals,
+            observers,
+            shared: Interner::from_iter([Shared {
+                remaining: bounds,
+                clock: start.at,
+            }]),
+            nodes: states.len(),
+            is_fifo: start.is_fifo,
+            is_reduced: mode.is_reduced,
+            reached_timer_bound: false,
+            scratch: Vec::new(),
+        };
+        let mut words = [&[0, checkers.unwrap_or(0)][..], &states].concat();
+        for message in in_flight {
+            system.insert_message(&mut words, HEADER + system.nodes, message);
+        }
+        Ok((system, words, checkers.err()))
+    }
+
+    #[inline]
+    pub(super) fn state<'w>(&self, words: &'w [u32]) -> State<'w> {
+        let (locals, in_flight) = words[HEADER..].split_at(self.nodes);
+        State {
+            shared: words[0],
+            checkers: words[1],
+            locals,
+            in_flight,
+        }
+    }
+
+    /// Returns the first node that has not booted yet. Nodes boot in order, before all other steps.
+    #[inline]
+    pub(super) fn next_to_boot(&self, state: State<'_>) -> Option<usize> {
+        let has_not_booted =
+            |local: &u32| self.locals.states[*local as usize].status == Status::NotBooted;
+        state.locals.last().filter(|last| has_not_booted(last))?;
+        state.locals.iter().position(has_not_booted)
+    }
+
+    pub(super) fn fingerprint(&self, state: State<'_>) -> u64 {
+        let header = Part::Shared
+            .hash(state.shared)
+            .wrapping_add(Part::Checkers.hash(state.checkers));
+        let locals = state.locals.iter().map(|local| Part::Local.hash(*local));
+        let messages = state
+            .in_flight
+            .iter()
+            .map(|message| Part::Message.hash(*message));
+        let messages = match self.is_fifo {
+            true => messages.fold(0, |earlier, hash| mix(earlier ^ hash)),
+            false => messages.fold(0, u64::wrapping_add),
+        };
+        locals.fold(header.wrapping_add(messages), u64::wrapping_add)
+    }
+
+    /// Replaces the contents of `out` with the transitions from a state. Returns whether the state is quiescent.
+    pub(super) fn expand(
+        &mut self,
+        state: State<'_>,
+        out: &mut Vec<Transition>,
+    ) -> Result<bool, Abort> {
+        out.clear();
+        let shared = self.shared[state.shared as usize];
+        let source = Source {
+            state,
+            fingerprint: self.fingerprint(state),
+            shared,
+        };
+        if let Some(node) = self.next_to_boot(state) {
+            self.add(source, (node, Input::Boot), None, shared, out)?;
+            return Ok(false);
+        }
+        let remaining = shared.remaining;
+        let spend = |budget: fn(&mut Bounds) -> &mut u8| {
+            let mut next = shared;
+            let budget = budget(&mut next.remaining);
+            *budget = budget.checked_sub(1)?;
+            Some(next)
+        };
+        let (mut is_quiescent, mut is_gone) = (true, 0_u64);
+        for (node, &id) in state.locals.iter().enumerate() {
+            let local = &self.locals.states[id as usize];
+            let (status, timers) = (local.status, local.timers.len());
+            let enabled = [
+                (Input::Request, local.remaining_requests > 0),
+                (Input::Loopback, !local.loopback.is_empty()),
+            ];
+            for (input, _) in enabled.into_iter().filter(|(_, is_enabled)| *is_enabled) {
+                is_quiescent = false;
+                self.add(source, (node, input), None, shared, out)?;
+            }
+            for index in 0..timers {
+                is_quiescent = false;
+                let Some(mut next) = spend(|it| &mut it.timers) else {
+                    self.reached_timer_bound = true;
+                    break;
+                };
+                let (timer, duration) = self.locals.states[id as usize].timers[index];
+                next.clock = next.clock.after(duration);
+                self.add(source, (node, Input::Timer(timer)), None, next, out)?;
+            }
+            is_gone |= u64::from(status == Status::Down && remaining.restarts == 0) << node;
+        }
+        let mut previous = None;
+        for (position, &id) in (0..).zip(state.in_flight) {
+            let message = self.locals.messages[id as usize];
+            // Equal messages are interchangeable, and a FIFO channel delivers only its first message.
+            let class = (message.from, message.to, if self.is_fifo { 0 } else { id });
+            let (node, is_first) = (message.to.index(), previous.replace(class) != Some(class));
+            if !is_first || is_gone >> node & 1 == 1 {
+                continue;
+            }
+            let delivery = (node, Input::Deliver(id));
+            let step = self
+                .locals
+                .step(state.locals[node], delivery.1, shared.clock)?;
+            if step.is_ignored && self.is_reduced {
+                continue;
+            }
+            is_quiescent = false;
+            self.add_outcomes(source, delivery, &step, Some(position), shared, out)?;
+            if let Some(next) = spend(|it| &mut it.duplicates).filter(|_| !step.is_ignored) {
+                self.add_outcomes(source, delivery, &step, None, next, out)?;
+            }
+            // With the reduction, a message that is never delivered stands for a lost one.
+            if let Some(next) = spend(|it| &mut it.losses).filter(|_| !self.is_reduced) {
+                self.add(source, (node, Input::Lose(id)), Some(position), next, out)?;
+            }
+        }
+        if remaining.crashes > 0 || remaining.restarts > 0 {
+            for (node, &id) in state.locals.iter().enumerate() {
+                if self.locals.states[id as usize].status == Status::Up {
+                    self.add(source, (node, Input::Crash), None, shared, out)?;
+                } else if let Some(next) = spend(|it| &mut it.restarts) {
+                    self.add(source, (node, Input::Restart), None, next, out)?;
+                }
+            }
+        }
+        Ok(is_quiescent)
+    }
+
+    /// Adds the transitions of a local step. `shared` already accounts for the step's input.
+    fn add(
+        &mut self,
+        source: Source<'_>,
+        (node, input): (usize, Input),
+        removed: Option<u32>,
+        shared: Shared,
+        out: &mut Vec<Transition>,
+    ) -> Result<(), Abort> {
+        let step = self
+            .locals
+            .step(source.state.locals[node], input, shared.clock)?;
+        self.add_outcomes(source, (node, input), &step, removed, shared, out)
+    }
+
+    #[inline(always)]
+    fn add_outcomes(
+        &mut self,
+        Source {
+            state,
+            fingerprint,
+            shared: previous,
+        }: Source<'_>,
+        (node, input): (usize, Input),
+        step: &Step,
+        removed: Option<u32>,
+        shared: Shared,
+        out: &mut Vec<Transition>,
+    ) -> Result<(), Abort> {
+        let taken = removed.map_or(0, |position| {
+            Part::Message.hash(state.in_flight[position as usize])
+        });
+        let unchanged = fingerprint
+            .wrapping_sub(taken)
+            .wrapping_sub(Part::Local.hash(state.locals[node]));
+        for index in step.outcomes.clone() {
+            let outcome = &self.locals.outcomes[index as usize];
+            let (observed, mut violated) = (outcome.observed, outcome.violated);
+            let mut next = shared;
+            let Some(crashes) = next.remaining.crashes.checked_sub(outcome.crashes.into()) else {
+                continue;
+            };
+            next.remaining.crashes = crashes;
+            let mut fingerprint = unchanged.wrapping_add(outcome.hash);
+            let mut replace = |part: Part, old: u32, new: u32| {
+                if old != new {
+                    fingerprint = fingerprint
+                        .wrapping_sub(part.hash(old))
+                        .wrapping_add(part.hash(new));
+                }
+            };
+            let shared = match next == previous {
+                true => state.shared,
+                false => to_id(self.shared.insert_full(next).0),
+            };
+            replace(Part::Shared, state.shared, shared);
+            let checkers: CheckerStep =
+                self.observers
+                    .step(&mut self.locals, state.checkers, observed)?;
+            violated = checkers.err().map(Violated::Property).or(violated);
+            let checkers = checkers.unwrap_or(state.checkers);
+            replace(Part::Checkers, state.checkers, checkers);
+            let mut transition = Transition {
+                fingerprint,
+                node,
+                input,
+                outcome: index,
+                shared,
+                checkers,
+                removed,
+                violated,
+            };
+            // The order of the messages matters on FIFO channels, so their hashes cannot simply be added.
+            if self.is_fifo {
+                let mut words = std::mem::take(&mut self.scratch);
+                words.clear();
+                self.write_successor(state, &transition, &mut words);
+                transition.fingerprint = self.fingerprint(self.state(&words));
+                self.scratch = words;
+            }
+            out.push(transition);
+        }
+        Ok(())
+    }
+
+    /// Appends the target state of a transition to `words`.
+    #[inline]
+    pub(super) fn write_successor(
+        &self,
+        state: State<'_>,
+        transition: &Transition,
+        words: &mut Vec<u32>,
+    ) {
+        let outcome = &self.locals.outcomes[transition.outcome as usize];
+        words.extend([transition.shared, transition.checkers]);
+        let first_local = words.len();
+        words.extend_from_slice(state.locals);
+        words[first_local + transition.node] = outcome.local;
+        let first_message = words.len();
+        words.extend_from_slice(state.in_flight);
+        if let Some(position) = transition.removed {
+            words.remove(first_message + position as usize);
+        }
+        for message in &outcome.sent {
+            self.insert_message(words, first_message, *message);
+        }
+    }
+
+    /// Inserts a message into the sorted messages at the end of `words`, which start at index `first`.
+    #[inline]
+    fn insert_message(&self, words: &mut Vec<u32>, first: usize, message: u32) {
+        let channel = |id: u32| {
+            let message = self.locals.messages[id as usize];
+            (message.to, message.from)
+        };
+        let position = words[first..].partition_point(|other| match self.is_fifo {
+            true => channel(*other) <= channel(message),
+            false => *other <= message,
+        });
+        words.insert(first + position, message);
+    }
+}

@@ -1,0 +1,228 @@
+//! Fault triggers, which fire at a given time or after a given number of events.
+
+use std::collections::BTreeMap;
+
+use kernel::id::NodeId;
+use kernel::summary::is_of_kind;
+use kernel::time::SimTime;
+
+use super::fault::{Action, Trigger};
+use super::{Faults, Phase};
+use crate::sim::engine::AnyEngine;
+use crate::sim::interpret::EventCause;
+use crate::sim::processes::fault_state::NodeFlags;
+
+/// The pending triggers that count events.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Triggers {
+    /// Triggers that count the messages sent by each node.
+    sends: BTreeMap<NodeId, SendTriggers>,
+    receives: CountTriggers,
+    writes: CountTriggers,
+    effects: CountTriggers,
+    marks: CountTriggers,
+}
+
+/// The triggers that count one node's messages to other nodes.
+#[derive(Clone, Debug, Default)]
+struct SendTriggers {
+    /// Number of messages that the node can send before the next trigger fires.
+    remaining: u64,
+    /// Pairs of threshold and fault index, sorted by threshold.
+    thresholds: Vec<(u64, u32)>,
+}
+
+/// Triggers that count one kind of event, keyed by node. `NodeId::ALL` matches any node.
+#[derive(Clone, Debug, Default)]
+struct CountTriggers(BTreeMap<NodeId, Vec<Countdown>>);
+
+#[derive(Clone, Debug)]
+struct Countdown {
+    remaining: u64,
+    filter: Option<String>,
+    fault: u32,
+}
+
+impl CountTriggers {
+    fn add(&mut self, node: Option<NodeId>, count: u64, filter: Option<&String>, fault: u32) {
+        self.0
+            .entry(node.unwrap_or(NodeId::ALL))
+            .or_default()
+            .push(Countdown {
+                remaining: count.max(1),
+                filter: filter.cloned(),
+                fault,
+            });
+    }
+
+    fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// Counts one occurrence at `node` and returns the faults that it triggers.
+    fn count(&mut self, node: NodeId, is_match: impl Fn(&Option<String>) -> bool) -> Vec<u32> {
+        let mut triggered = Vec::new();
+        for key in [node, NodeId::ALL] {
+            let Some(countdowns) = self.0.get_mut(&key) else {
+                continue;
+            };
+            // Consecutive faults of a repeating series share a filter, so evaluate the filter only once per series.
+            let series = countdowns.chunk_by_mut(|previous, next| previous.filter == next.filter);
+            for countdown in series
+                .filter(|series| is_match(&series[0].filter))
+                .flatten()
+            {
+                countdown.remaining -= 1;
+                if countdown.remaining == 0 {
+                    triggered.push(countdown.fault);
+                }
+            }
+            countdowns.retain(|countdown| countdown.remaining > 0);
+            if countdowns.is_empty() {
+                self.0.remove(&key);
+            }
+        }
+        triggered
+    }
+}
+
+impl Faults {
+    /// Returns whether any trigger counts received messages.
+    #[inline]
+    pub(crate) fn counts_receives(&self) -> bool {
+        !self.triggers.receives.is_empty()
+    }
+}
+
+impl AnyEngine<'_> {
+    /// Schedules the timed faults and registers the triggers of all others.
+    pub(crate) fn schedule_faults(&mut self) {
+        for index in self.faults.indices() {
+            let fault = self.faults.definitions[index as usize].clone();
+            if let Action::Byzantine { node, behavior } = fault.action {
+                let behaviors = &mut self.processes.fault_state(node).behaviors;
+                let position = usize::from(behavior);
+                behaviors.resize(behaviors.len().max(position + 1), fault.number);
+                behaviors[position] = fault.number;
+            }
+            if !self.affects_instance(&fault) {
+                continue;
+            }
+            let start_time = self.start_time();
+            let triggers = &mut self.faults.triggers;
+            match &fault.trigger {
+                Trigger::Start => (),
+                Trigger::At(at) => self.schedule_fault_phase(
+                    Phase::Begin(index),
+                    SimTime::ZERO.after(*at).max(start_time),
+                ),
+                Trigger::AfterSends(node, copies) => {
+                    let SendTriggers {
+                        remaining,
+                        thresholds,
+                    } = triggers.sends.entry(*node).or_default();
+                    let position = thresholds.partition_point(|(count, _)| count <= copies);
+                    thresholds.insert(position, (*copies, index));
+                    *remaining = thresholds[0].0;
+                    self.processes
+                        .set_flag(*node, NodeFlags::SEND_TRIGGER, true);
+                }
+                Trigger::AfterReceives { node, kind, count } => {
+                    triggers.receives.add(*node, *count, kind.as_ref(), index);
+                }
+                Trigger::AfterWrites(node, count) => {
+                    triggers.writes.add(Some(*node), *count, None, index);
+                }
+                Trigger::AfterEffects(node, count) => {
+                    triggers.effects.add(Some(*node), *count, None, index);
+                }
+                Trigger::OnMark { node, name, count } => {
+                    triggers.marks.add(*node, *count, Some(name), index);
+                }
+            }
+        }
+    }
+
+    /// Counts a durable write and begins the faults that it triggers.
+    #[inline]
+    pub(crate) fn count_write(&mut self, node: NodeId, cause: EventCause) {
+        if !self.faults.triggers.writes.is_empty() {
+            let triggered = self.faults.triggers.writes.count(node, |_| true);
+            self.begin_faults(triggered, cause.event);
+        }
+    }
+
+    /// Counts an executed effect and begins the faults that it triggers.
+    #[inline(always)]
+    pub(crate) fn count_effect(&mut self, node: NodeId, cause: EventCause) {
+        if !self.faults.triggers.effects.is_empty() {
+            self.count_effect_slow(node, cause);
+        }
+    }
+
+    #[cold]
+    fn count_effect_slow(&mut self, node: NodeId, cause: EventCause) {
+        if self.processes.is_up(node) {
+            let triggered = self.faults.triggers.effects.count(node, |_| true);
+            self.begin_faults(triggered, cause.event);
+        }
+    }
+
+    /// Counts a mark and begins the faults that it triggers.
+    pub(crate) fn count_mark(&mut self, node: NodeId, name: &str, event: u64) {
+        if self.faults.has_mark_targets() {
+            self.faults.record_mark(node, name);
+        }
+        if !self.faults.triggers.marks.is_empty() {
+            let is_match = |filter: &Option<String>| filter.as_deref() == Some(name);
+            let triggered = self.faults.triggers.marks.count(node, is_match);
+            self.begin_faults(triggered, event);
+        }
+    }
+
+    /// Counts a handled message with the given summary and begins the faults that it triggers.
+    pub(crate) fn count_receive(&mut self, node: NodeId, summary: &str, event: u64) {
+        let is_match = |kind: &Option<String>| is_of_kind(&summary, kind.as_slice());
+        let triggered = self.faults.triggers.receives.count(node, is_match);
+        self.begin_faults(triggered, event);
+    }
+
+    /// Counts a send to `others` receivers, not including the sender. If a trigger fires during the send, returns the
+    /// number of copies that are sent before the trigger fires.
+    pub(crate) fn sends_before_fault(&mut self, node: NodeId, others: u64) -> Option<u64> {
+        if !self.processes.has_any_flag(node, NodeFlags::SEND_TRIGGER) {
+            return None;
+        }
+        let SendTriggers { remaining, .. } = self.faults.triggers.sends.get_mut(&node)?;
+        if others == 0 || *remaining > others {
+            *remaining -= others;
+            return None;
+        }
+        Some(std::mem::take(remaining))
+    }
+
+    /// Begins the faults whose send threshold the node has just reached.
+    pub(crate) fn begin_faults_after_sends(&mut self, node: NodeId, cause: u64) {
+        let Some(SendTriggers {
+            remaining,
+            thresholds,
+        }) = self.faults.triggers.sends.get_mut(&node)
+        else {
+            return;
+        };
+        let (sent, _) = thresholds[0];
+        let triggered = thresholds.partition_point(|(count, _)| *count == sent);
+        let triggered: Vec<u32> = thresholds
+            .drain(..triggered)
+            .map(|(_, fault)| fault)
+            .collect();
+        if let Some((count, _)) = thresholds.first() {
+            *remaining = count - sent;
+        } else {
+            self.faults.triggers.sends.remove(&node);
+            self.processes
+                .set_flag(node, NodeFlags::SEND_TRIGGER, false);
+        }
+        self.begin_faults(triggered, cause);
+    }
+}

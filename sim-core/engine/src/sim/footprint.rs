@@ -1,0 +1,139 @@
+//! A machine-independent estimate of the memory used by node states.
+//!
+//! Allocations are not tracked. Instead, the *accounted size* of a state is the number of bytes that its `Hash`
+//! implementation feeds to a hasher. Large clusters are sampled, because all nodes run the same few programs.
+
+use std::hash::{Hash, Hasher};
+
+/// Fixed overhead in bytes that each node counts toward the memory limit, in addition to its state.
+pub const BYTES_PER_NODE: u64 = 64;
+
+/// The sampling interval. The first `SAMPLE_STRIDE` nodes are all measured. After that, one node in every
+/// `SAMPLE_STRIDE` is measured.
+const SAMPLE_STRIDE: u64 = 64;
+
+/// A hasher that counts its input bytes.
+struct ByteCounter(u64);
+
+impl Hasher for ByteCounter {
+    fn finish(&self) -> u64 {
+        self.0
+    }
+
+    fn write(&mut self, bytes: &[u8]) {
+        self.0 += bytes.len() as u64;
+    }
+
+    fn write_usize(&mut self, _: usize) {
+        self.0 += 8;
+    }
+}
+
+/// Returns the accounted size in bytes of a node with the given state.
+pub(super) fn accounted_size(state: &impl Hash) -> u64 {
+    let mut counter = ByteCounter(BYTES_PER_NODE);
+    // Exploration hashes states through the same type, so each `Hash` implementation is compiled once.
+    state.hash(&mut (&mut counter as &mut dyn Hasher));
+    counter.finish()
+}
+
+/// A running estimate of the cluster's size from a sample of its nodes.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct SizeEstimator {
+    bytes: u64,
+    /// Number of nodes that the sample represents.
+    processes: u64,
+}
+
+impl SizeEstimator {
+    /// Measures the node at `index` if it belongs to the sample. Returns whether the node was measured. Must be called
+    /// for every node, in order.
+    pub(super) fn sample(&mut self, index: usize, bytes: impl FnOnce() -> u64) -> bool {
+        let index = index as u64;
+        let weight = match index {
+            0..SAMPLE_STRIDE => 1,
+            _ if index.is_multiple_of(SAMPLE_STRIDE) => SAMPLE_STRIDE,
+            _ => return false,
+        };
+        self.bytes = self.bytes.saturating_add(bytes().saturating_mul(weight));
+        self.processes += weight;
+        true
+    }
+
+    /// Extrapolates the sample to the size in bytes of `processes` nodes.
+    pub(super) fn estimate(&self, processes: usize) -> u64 {
+        let bytes = u128::from(self.bytes) * processes as u128;
+        u64::try_from(bytes / u128::from(self.processes.max(1))).unwrap_or(u64::MAX)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde::{Deserialize, Serialize};
+
+    use crate::sim::{Setup, Sim, StopReason};
+    use kernel::prelude::*;
+
+    /// A protocol that stores one integer per node at boot and one more per message.
+    #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+    struct GrowingState(Vec<u64>);
+
+    #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+    struct Again;
+
+    impl std::fmt::Display for Again {
+        fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+            f.write_str("Again")
+        }
+    }
+
+    impl Protocol for GrowingState {
+        type Offers = Silent;
+        type Needs = Net<Again>;
+        type Timer = Never;
+        type Disk = ();
+
+        fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
+            match event {
+                Event::Boot(_) => self.0 = vec![0; fx.nodes() as usize],
+                Event::Indication(_) => self.0.push(1),
+                Event::Request(never) => match never {},
+                Event::Timer(never) => match never {},
+            }
+            if fx.me() == NodeId(0) {
+                fx.send(NodeId(0), Again);
+            }
+        }
+    }
+
+    fn run(nodes: u32, memory: u64) -> (StopReason, u64, u64) {
+        let mut setup = Setup::new(nodes, 1);
+        setup.limits.max_memory = memory;
+        setup.limits.max_events = 2_000_000;
+        setup.limits.max_time = SimDuration::MAX;
+        let outcome = Sim::new(setup, |_| GrowingState::default()).run();
+        (outcome.stop_reason, outcome.events, outcome.state_bytes)
+    }
+
+    /// 5,000 nodes with 5,000 integers each need 200 MB. The run must stop long before that much memory is allocated.
+    #[test]
+    fn initial_state_counts_toward_memory_limit() {
+        let (stop_reason, events, state) = run(5_000, 10_000_000);
+        assert_eq!((stop_reason, events), (StopReason::Memory, 1));
+        assert!((200_000_000..210_000_000).contains(&state), "{state}");
+        let (stop_reason, events, _) = run(5_000, 1_000);
+        assert_eq!(
+            (stop_reason, events),
+            (StopReason::Memory, 0),
+            "no node should have booted"
+        );
+    }
+
+    #[test]
+    fn state_growth_counts_toward_memory_limit() {
+        let (stop_reason, events, _) = run(1, 1_000_000);
+        assert_eq!(stop_reason, StopReason::Memory);
+        assert!(events < 1_000_000, "{events}");
+        assert_eq!(run(1, 1 << 30).0, StopReason::Events);
+    }
+}

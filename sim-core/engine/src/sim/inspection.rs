@@ -1,0 +1,129 @@
+//! Read-only queries on a run. Metrics, node states and interim verdicts are available while the run is in progress,
+//! and the outcome when it ends. Queries do not affect the execution.
+
+use kernel::id::NodeId;
+use kernel::property::RunEnd;
+use kernel::time::{SimDuration, SimTime};
+
+use super::activity::Activity;
+use super::engine::{AnyEngine, node_id};
+use super::event_log::EventKind;
+use super::gauges::GaugeStats;
+use super::outcome::{Counters, MetricsSnapshot, PropertyVerdict, SimOutcome, StopReason};
+use crate::trace::TraceEventKind;
+
+impl AnyEngine<'_> {
+    /// Enables tracking of the gauges that nodes report.
+    pub fn watch_gauges(&mut self) {
+        self.event_log.enable_gauges();
+    }
+
+    /// Enables the built-in `memory` gauge. Each snapshot then traverses the state of every node.
+    pub fn watch_memory(&mut self) {
+        self.event_log.enable_gauges().samples_memory = true;
+    }
+
+    /// Returns the counters and metrics collected so far. All events up to time `at` must have been processed.
+    pub fn snapshot(&mut self, at: SimTime) -> MetricsSnapshot {
+        let end = self.run_end_at(at, StopReason::Time, None);
+        MetricsSnapshot {
+            at,
+            events: self.event_log.event_count(),
+            counters: self.total_counters(),
+            in_flight: self.net.copies_in_flight(),
+            gauges: self.read_gauges(at),
+            measurements: self.cluster.measure(&end),
+            marks: self.event_log.marks().clone(),
+        }
+    }
+
+    /// Returns a multi-line, human-readable dump of a node's program and disk. An empty disk is omitted.
+    #[must_use]
+    pub fn format_state(&self, node: NodeId) -> String {
+        self.cluster.format_state(node)
+    }
+
+    /// Returns the verdicts that the checkers would give if the run were stopped now. The checkers are not modified.
+    #[must_use]
+    pub fn verdicts(&self) -> Vec<PropertyVerdict> {
+        let run_end = self.run_end_at(self.scheduler.now(), StopReason::Events, None);
+        self.cluster.verdicts(&run_end)
+    }
+
+    pub(super) fn read_gauges(&mut self, at: SimTime) -> Vec<(&'static str, GaugeStats)> {
+        let Some(gauges) = self.event_log.gauges() else {
+            return Vec::new();
+        };
+        if gauges.samples_memory {
+            for node in (0..self.processes.len()).map(node_id) {
+                if self.processes.is_up(node) {
+                    let bytes = self.cluster.state_bytes(node);
+                    gauges.set("memory", node, bytes, (at, None));
+                }
+            }
+        }
+        gauges.read(at)
+    }
+
+    pub(super) fn total_counters(&self) -> Counters {
+        let counters = self.event_log.counters();
+        Counters {
+            sends: self.step.env.link_sends.unwrap_or(counters.messages),
+            ..counters.clone()
+        }
+    }
+
+    pub(super) fn run_end_at(
+        &self,
+        at: SimTime,
+        stop_reason: StopReason,
+        idle_since: Option<SimTime>,
+    ) -> RunEnd {
+        let complete = matches!(stop_reason, StopReason::Quiescent | StopReason::Time);
+        RunEnd {
+            at,
+            complete,
+            idle_since: idle_since.filter(|_| !self.faults.outlasts_run()),
+            within: SimDuration::ZERO,
+            disruptions: self.faults.disruptions().clone(),
+        }
+    }
+
+    /// Returns the outcome of a run in which the protocol panicked. The panic is recorded as the last event.
+    pub fn outcome_after_panic(&mut self) -> SimOutcome {
+        let node = self.step.env.me;
+        // A handler runs right after its event is numbered, so the latest event caused the panic.
+        let cause = self.event_log.last_event();
+        let event = self.event(EventKind::Panic, node, 0);
+        self.trace_event(event, cause, node, |_| TraceEventKind::Panic);
+        self.outcome(StopReason::Panicked, None)
+    }
+
+    pub(super) fn outcome(
+        &mut self,
+        stop_reason: StopReason,
+        idle_since: Option<SimTime>,
+    ) -> SimOutcome {
+        self.activity.set(Activity::Idle);
+        // Deadlines start at the global stabilization time (GST), so record GST as a repair even if the run ended
+        // before GST.
+        self.faults.take_elapsed_gst(SimTime::from_nanos(u64::MAX));
+        let end = self.run_end_at(self.scheduler.now(), stop_reason, idle_since);
+        SimOutcome {
+            stop_reason,
+            end_time: self.scheduler.now(),
+            events: self.event_log.event_count(),
+            fingerprint: self.event_log.fingerprint(self.step.env.choice_hash),
+            counters: self.total_counters(),
+            marks: self.event_log.marks().clone(),
+            faults: self.event_log.faults().to_vec(),
+            verdicts: self.cluster.finish(&end),
+            in_flight: self.net.copies_in_flight(),
+            gauges: self.read_gauges(end.at),
+            last_repair: self.faults.last_repair(),
+            crashed_nodes: self.processes.crashed_nodes(),
+            state_bytes: self.state_bytes,
+            trace: self.event_log.end_recording(),
+        }
+    }
+}

@@ -1,0 +1,170 @@
+//! The steps of an interleaving, and their syntax.
+
+use std::fmt;
+use std::str::FromStr;
+
+use kernel::id::NodeId;
+
+/// The action of a [`InterleavingStep`]. The variants for messages hold the sender.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum StepAction {
+    /// The node boots for the first time. Nodes without such a step boot in order, before all other steps.
+    Boot,
+    /// The node receives a request of the workload.
+    Request,
+    /// A timer of the node fires.
+    Fire,
+    /// The node receives a message.
+    Deliver(NodeId),
+    /// A message to the node is lost.
+    Drop(NodeId),
+    /// A message to the node is duplicated. Both copies stay in flight.
+    Duplicate(NodeId),
+    /// The node crashes.
+    Crash,
+    /// The node restarts from its disk.
+    Restart,
+}
+
+/// One step of an interleaving.
+///
+/// The syntax is `ACTION TARGET [choose A,B] [crash-after K] [#DIGEST][: TEXT]`:
+///
+/// ```
+/// use engine::sim::InterleavingStep;
+///
+/// for text in ["crash 2", "fire 0: election", "deliver 0->1 choose 1,0 crash-after 2 #0badcafe: Vote{term: 2}"] {
+///     assert_eq!(text.parse::<InterleavingStep>().map(|step| step.to_string()).as_deref(), Ok(text));
+/// }
+/// assert!("deliver 1: Vote".parse::<InterleavingStep>().is_err(), "a message needs a sender");
+/// ```
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct InterleavingStep {
+    /// The action.
+    pub action: StepAction,
+    /// The node that takes the step, or the receiver of the message.
+    pub node: NodeId,
+    /// The text of the request, timer or message. The step applies to the oldest one with this text.
+    pub text: String,
+    /// The low bits of the value's digest. It is needed only if different values have the same text.
+    pub digest: Option<u32>,
+    /// The results of the handler's random choices. See [`ChoiceSource::Enumerated`](kernel::env::ChoiceSource).
+    pub choices: Vec<u32>,
+    /// If set, the node crashes after this many messages to other nodes, disk writes and indications of the handler.
+    pub crash_after: Option<u32>,
+}
+
+impl InterleavingStep {
+    /// Creates a step without a text or any options.
+    #[must_use]
+    pub const fn new(action: StepAction, node: NodeId) -> InterleavingStep {
+        InterleavingStep {
+            action,
+            node,
+            text: String::new(),
+            digest: None,
+            choices: Vec::new(),
+            crash_after: None,
+        }
+    }
+
+    /// Returns whether the step crashes or restarts a node, or loses or duplicates a message.
+    #[must_use]
+    pub const fn is_fault(&self) -> bool {
+        use StepAction::{Crash, Drop, Duplicate, Restart};
+        self.crash_after.is_some()
+            || matches!(self.action, Crash | Restart | Drop(_) | Duplicate(_))
+    }
+
+    /// Returns the sender, if the step applies to a message.
+    #[must_use]
+    pub const fn sender(&self) -> Option<NodeId> {
+        match self.action {
+            StepAction::Deliver(from) | StepAction::Drop(from) | StepAction::Duplicate(from) => {
+                Some(from)
+            }
+            _ => None,
+        }
+    }
+}
+
+impl fmt::Display for InterleavingStep {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self.action {
+            StepAction::Boot => "boot ",
+            StepAction::Request => "request ",
+            StepAction::Fire => "fire ",
+            StepAction::Deliver(_) => "deliver ",
+            StepAction::Drop(_) => "drop ",
+            StepAction::Duplicate(_) => "duplicate ",
+            StepAction::Crash => "crash ",
+            StepAction::Restart => "restart ",
+        })?;
+        if let Some(from) = self.sender() {
+            write!(f, "{}->", from.0)?;
+        }
+        write!(f, "{}", self.node.0)?;
+        for (index, choice) in self.choices.iter().enumerate() {
+            write!(f, "{}{choice}", if index == 0 { " choose " } else { "," })?;
+        }
+        if let Some(effects) = self.crash_after {
+            write!(f, " crash-after {effects}")?;
+        }
+        if let Some(digest) = self.digest {
+            write!(f, " #{digest:08x}")?;
+        }
+        match self.text.as_str() {
+            "" => Ok(()),
+            text => write!(f, ": {text}"),
+        }
+    }
+}
+
+impl FromStr for InterleavingStep {
+    type Err = ();
+
+    fn from_str(text: &str) -> Result<InterleavingStep, ()> {
+        let number = |text: &str| text.parse::<u32>().map_err(|_| ());
+        let (head, text) = text.split_once(": ").unwrap_or((text, ""));
+        let mut words = head.split_whitespace();
+        let (action, target) = words.next().zip(words.next()).ok_or(())?;
+        let (from, node) = match target.split_once("->") {
+            Some((from, to)) => (Some(NodeId(number(from)?)), to),
+            None => (None, target),
+        };
+        let node = NodeId(number(node)?);
+        let action = match (action, from) {
+            ("boot", None) if text.is_empty() => StepAction::Boot,
+            ("request", None) => StepAction::Request,
+            ("fire", None) => StepAction::Fire,
+            ("deliver", Some(from)) => StepAction::Deliver(from),
+            ("drop", Some(from)) if from != node => StepAction::Drop(from),
+            ("duplicate", Some(from)) if from != node => StepAction::Duplicate(from),
+            ("crash", None) if text.is_empty() => StepAction::Crash,
+            ("restart", None) if text.is_empty() => StepAction::Restart,
+            _ => return Err(()),
+        };
+        let runs_handler = !matches!(
+            action,
+            StepAction::Drop(_) | StepAction::Duplicate(_) | StepAction::Crash
+        );
+        let mut step = InterleavingStep::new(action, node);
+        text.clone_into(&mut step.text);
+        while let Some(word) = words.next() {
+            match word {
+                "choose" if runs_handler => {
+                    let values = words.next().ok_or(())?.split(',');
+                    step.choices = values.map(number).collect::<Result<_, ()>>()?;
+                }
+                "crash-after" if runs_handler => {
+                    step.crash_after = Some(number(words.next().ok_or(())?)?)
+                }
+                _ => {
+                    let digest = word.strip_prefix('#').ok_or(())?;
+                    step.digest = Some(u32::from_str_radix(digest, 16).map_err(|_| ())?);
+                }
+            }
+        }
+        Ok(step)
+    }
+}

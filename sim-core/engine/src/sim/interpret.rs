@@ -1,0 +1,277 @@
+//! The effect interpreter, as specified in [`kernel::protocol`]. It sets up the environment, calls the handler
+//! and executes the effects in order. A crash can occur between any two effects, and a write to a slow disk blocks the
+//! effects after it.
+
+use std::collections::VecDeque;
+
+use kernel::canonical::{StableHasher, digest};
+use kernel::id::NodeId;
+use kernel::time::{SimDuration, SimTime};
+
+use super::activity::Activity;
+use super::cluster::{ErasedEffect, ErasedEvent, ErasedObservation, ValueRef};
+use super::engine::AnyEngine;
+use super::event_log::EventKind;
+use super::processes::disk::WriteStatus;
+use super::processes::fault_state::NodeFlags;
+use super::real_time::Output;
+use super::schedule::ScheduledEvent;
+use super::timers::ArmedTimer;
+use crate::trace::TraceEventKind;
+
+/// The event that a handler is processing, which is the cause of all its effects.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct EventCause {
+    pub(super) event: u64,
+    /// Length of the causal chain of network messages that led to the event.
+    pub(super) depth: u32,
+}
+
+/// Maximum length of a logged line in a trace, in characters.
+const LOG_LINE_CHARS_MAX: usize = 500;
+
+/// Node flags that change the environment of a handler.
+const HANDLER_VISIBLE_FLAGS: NodeFlags = NodeFlags::CLOCK
+    .with(NodeFlags::BYZANTINE)
+    .with(NodeFlags::BROWNOUT)
+    .with(NodeFlags::DISK);
+
+impl AnyEngine<'_> {
+    /// Processes an event at a node, then checks the invariants against the resulting program and disk state.
+    pub(super) fn handle(&mut self, node: NodeId, input: ErasedEvent, cause: EventCause) {
+        if !self.inspects_handlers {
+            return self.interpret(node, input, cause);
+        }
+        self.cluster.begin_step(node);
+        match self.step_inputs {
+            Some(_) => self.interpret_step(node, input, cause),
+            None => self.interpret(node, input, cause),
+        }
+        self.check_invariants(node, cause.event);
+    }
+
+    /// Sets up the environment and calls the handler, which buffers its effects. Clocks without faults read `now`.
+    #[inline(always)]
+    pub(super) fn call_handler(
+        &mut self,
+        node: NodeId,
+        input: ErasedEvent,
+        cause: EventCause,
+        now: SimTime,
+    ) {
+        self.step.set_node_and_clock(node, now);
+        let has_visible_faults = self.processes.has_any_flag(node, HANDLER_VISIBLE_FLAGS);
+        if has_visible_faults {
+            self.expose_faults(node);
+        }
+        self.activity.set(Activity::Protocol);
+        self.cluster.handle(node, input, &mut self.step);
+        self.activity.set(Activity::Engine);
+        if has_visible_faults {
+            self.attribute_fault_effects(node, cause);
+        }
+        if !self.step.env.log.is_empty() {
+            self.record_log(node, cause);
+        }
+    }
+
+    #[cold]
+    fn record_log(&mut self, node: NodeId, cause: EventCause) {
+        for line in std::mem::take(&mut self.step.env.log) {
+            let event = self.event(EventKind::Log, node, 0);
+            if let Some(recorder) = self.event_log.recorder() {
+                let text = recorder.intern_truncated(&line, LOG_LINE_CHARS_MAX);
+                self.trace_event(event, cause.event, node, |_| TraceEventKind::Log(text));
+            }
+        }
+    }
+
+    /// Calls the handler and executes its effects in order.
+    #[inline]
+    fn interpret(&mut self, node: NodeId, input: ErasedEvent, cause: EventCause) {
+        self.call_handler(node, input, cause, self.scheduler.now());
+        // Fast path: most handlers have no effects or send a single message.
+        match self.step.effects[..] {
+            [] => return,
+            [ErasedEffect::Send(transmission)] => {
+                self.step.effects.clear();
+                self.transmit(node, &transmission, cause);
+                return self.count_effect(node, cause);
+            }
+            _ => (),
+        }
+        let mut effects = std::mem::take(&mut self.step.effects);
+        for index in 0..effects.len() {
+            if let Err(at) = self.execute_effect(node, effects[index], cause) {
+                let rest = effects[index..].iter().copied().collect();
+                self.wait_for_disk(node, rest, cause, at);
+                break;
+            }
+            if !self.processes.is_up(node) {
+                // The node crashed between two effects, so the remaining effects are discarded.
+                self.drop_effects(node, effects.drain(index + 1..));
+                break;
+            }
+        }
+        effects.clear();
+        self.step.effects = effects;
+    }
+
+    /// Completes a write to a slow disk when its latency has elapsed, and executes the effects that were waiting for
+    /// the write.
+    pub(super) fn resume_effects(
+        &mut self,
+        node: NodeId,
+        mut effects: VecDeque<ErasedEffect>,
+        cause: EventCause,
+    ) {
+        if let Some(ErasedEffect::Persist { slot, .. }) = effects.pop_front() {
+            self.complete_write(node, slot, cause);
+            self.count_effect(node, cause);
+        }
+        while self.processes.is_up(node) {
+            let Some(&effect) = effects.front() else {
+                return;
+            };
+            if let Err(at) = self.execute_effect(node, effect, cause) {
+                return self.wait_for_disk(node, effects, cause, at);
+            }
+            effects.pop_front();
+        }
+        self.drop_effects(node, effects);
+    }
+
+    /// Discards effects without executing them and frees their values.
+    pub(super) fn drop_effects(
+        &mut self,
+        node: NodeId,
+        effects: impl IntoIterator<Item = ErasedEffect>,
+    ) {
+        let mut sends = 0;
+        for effect in effects {
+            sends += u32::from(matches!(effect, ErasedEffect::Send(_)));
+            if let Some(value) = effect.value() {
+                self.cluster.free(value);
+            }
+        }
+        self.cluster.roll_back_sends(node, sends);
+    }
+
+    /// Executes one effect. For a write to a slow disk, returns `Err` with the time at which the write becomes durable.
+    /// All later effects must wait until then.
+    #[inline(always)]
+    pub(super) fn execute_effect(
+        &mut self,
+        node: NodeId,
+        effect: ErasedEffect,
+        cause: EventCause,
+    ) -> Result<(), SimTime> {
+        match effect {
+            ErasedEffect::Send(transmission) => self.transmit(node, &transmission, cause),
+            ErasedEffect::Indicate { slot, hash } => self.indicate(node, slot, hash, cause),
+            ErasedEffect::Arm {
+                slot,
+                hash,
+                duration,
+            } => self.arm_timer(node, slot, hash, duration, cause),
+            ErasedEffect::Disarm { slot, hash } => self.disarm_timer(node, slot, hash, cause),
+            ErasedEffect::Mark(name) => self.mark(node, name, cause),
+            ErasedEffect::Gauge(name, value) => {
+                let now = self.scheduler.now();
+                if let Some(gauges) = self.event_log.gauges() {
+                    gauges.set(name, node, value, (now, Some(cause.event)));
+                }
+                return Ok(());
+            }
+            ErasedEffect::Persist { slot, hash } => match self.write(node, slot, hash, cause) {
+                WriteStatus::Durable => self.complete_write(node, slot, cause),
+                WriteStatus::DurableAt(at) => return Err(at),
+                WriteStatus::Failed => (),
+            },
+        }
+        self.count_effect(node, cause);
+        Ok(())
+    }
+
+    fn indicate(&mut self, node: NodeId, slot: u32, hash: u64, cause: EventCause) {
+        let counters = self.event_log.counters_mut();
+        counters.indications += 1;
+        counters.depth = counters.depth.max(cause.depth);
+        let event = self.event(EventKind::Deliver, node, hash);
+        let indication = ValueRef::Indication(slot);
+        self.trace_event(event, cause.event, node, |text| {
+            TraceEventKind::Deliver(text(indication))
+        });
+        self.observe(event, ErasedObservation::Indicated(node, slot));
+        if let Some(real_time) = &mut self.real_time {
+            real_time.push_output(Output::Indicated(
+                node,
+                self.cluster.value(indication).encode(),
+            ));
+        }
+        self.cluster.free(indication);
+    }
+
+    fn arm_timer(
+        &mut self,
+        node: NodeId,
+        slot: u32,
+        hash: u64,
+        duration: SimDuration,
+        cause: EventCause,
+    ) {
+        // Hash the timer name together with the duration.
+        let mut hasher = StableHasher::resume(hash);
+        hasher.write_word(duration.as_nanos());
+        let event = self.event(EventKind::Arm, node, hasher.finish());
+        self.trace_event(event, cause.event, node, |text| {
+            TraceEventKind::Arm(text(ValueRef::Timer(slot)), duration)
+        });
+        let at = if self.processes.has_any_flag(node, NodeFlags::CLOCK) {
+            self.local_timer_deadline(node, duration, event)
+        } else {
+            self.scheduler.now().after(duration)
+        };
+        let at = match &self.expiries {
+            None => Some(at),
+            Some(expiries) => {
+                let name = self.cluster.value(ValueRef::Timer(slot)).to_string();
+                expiries.next_expiry(node, &name, at)
+            }
+        };
+        let armed = ArmedTimer {
+            hash,
+            cause: event,
+            depth: cause.depth,
+        };
+        let (cluster, nodes) = (&self.cluster, self.processes.len());
+        let is_same_timer = |other| cluster.is_same_timer(slot, other);
+        self.timers.arm((node, nodes), slot, armed, is_same_timer);
+        // A timer that never fires is queued as well, because the queue entry keeps its slot allocated.
+        let at = at.unwrap_or(SimTime::from_nanos(u64::MAX));
+        self.scheduler.push(at, node, ScheduledEvent::Timer(slot));
+    }
+
+    fn disarm_timer(&mut self, node: NodeId, slot: u32, hash: u64, cause: EventCause) {
+        let cluster = &self.cluster;
+        let is_same_timer = |other| cluster.is_same_timer(slot, other);
+        if self.timers.disarm(node, hash, is_same_timer) {
+            let event = self.event(EventKind::Disarm, node, hash);
+            self.trace_event(event, cause.event, node, |text| {
+                TraceEventKind::Disarm(text(ValueRef::Timer(slot)))
+            });
+        }
+        self.cluster.free(ValueRef::Timer(slot));
+    }
+
+    fn mark(&mut self, node: NodeId, name: &'static str, cause: EventCause) {
+        let event = self.event(EventKind::Mark, node, digest(name).hash);
+        if let Some(recorder) = self.event_log.recorder() {
+            let text = recorder.intern_summary(name);
+            self.trace_event(event, cause.event, node, |_| TraceEventKind::Mark(text));
+        }
+        let first = self.moment(event);
+        self.event_log.count_mark(name, node, first);
+        self.count_mark(node, name, event);
+    }
+}

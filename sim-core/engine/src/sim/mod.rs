@@ -1,0 +1,118 @@
+//! A deterministic discrete-event simulator. It runs one protocol on every node of a cluster, in virtual time, from a
+//! seed.
+//!
+//! [`Sim`] hosts the nodes, [`Setup`] configures the network, the faults and the limits, and [`SimOutcome`] holds the
+//! results.
+//!
+//! The event loop is in `run.rs`, event dispatch in `engine.rs`, effect execution in `interpret.rs`, the network model
+//! in `net/`, and the event queue in `schedule/`. [`AnyEngine::explore`] is a second, untimed driver in `explore/`.
+//!
+//! ```
+//! use std::fmt;
+//! use serde::{Deserialize, Serialize};
+//! use kernel::prelude::*;
+//! use engine::sim::{Setup, Sim};
+//!
+//! /// The messages that the nodes exchange.
+//! #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+//! enum Message { Ping, Pong }
+//!
+//! /// The summary that appears in traces.
+//! impl fmt::Display for Message {
+//!     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+//!         f.write_str(match self { Message::Ping => "Ping", Message::Pong => "Pong" })
+//!     }
+//! }
+//!
+//! /// The top-level port. A request starts a roll call, and each indication reports the number of replies so far.
+//! #[derive(Clone, Debug, PartialEq, Eq, Hash)]
+//! struct Roll;
+//! impl Port for Roll { type Request = u8; type Indication = u32; }
+//!
+//! /// Pings all other nodes and counts their replies.
+//! #[derive(Clone, Debug, PartialEq, Eq, Hash)]
+//! struct RollCall { present: u32 }
+//!
+//! impl Protocol for RollCall {
+//!     type Offers = Roll;
+//!     type Needs = Net<Message>;
+//!     type Timer = Never;
+//!     type Disk = ();
+//!     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
+//!         match event {
+//!             Event::Boot(_) => (),
+//!             Event::Request(_) => fx.send(Group::Others, Message::Ping),
+//!             Event::Indication(Arrival { from, msg: Message::Ping }) => fx.send(from, Message::Pong),
+//!             Event::Indication(Arrival { msg: Message::Pong, .. }) => {
+//!                 self.present += 1;
+//!                 fx.indicate(self.present);
+//!             }
+//!             Event::Timer(never) => match never {},
+//!         }
+//!     }
+//! }
+//!
+//! let mut sim = Sim::new(Setup::new(3, 42), |_| RollCall { present: 0 });
+//! sim.request(SimDuration::from_millis(1), NodeId(0), 0);
+//! let outcome = sim.run();
+//! assert_eq!(sim.node(NodeId(0)).present, 2);
+//! assert_eq!((outcome.counters.messages, outcome.counters.indications), (4, 2));
+//! ```
+
+mod activity;
+mod checkers;
+mod cluster;
+mod engine;
+mod event_log;
+mod expiries;
+mod explore;
+mod faults;
+mod footprint;
+mod gauges;
+mod idle;
+mod inspection;
+mod interleaving;
+mod interpret;
+mod net;
+mod outcome;
+mod processes;
+mod ramp;
+mod real_time;
+mod reset;
+mod run;
+mod schedule;
+mod setup;
+mod simulation;
+mod slab;
+mod timers;
+mod typed_cluster;
+mod workload;
+
+pub use activity::{Activity, CurrentActivity};
+pub use engine::{AnyEngine, Engine};
+pub use expiries::ScriptedTimers;
+pub use explore::{
+    Bounds, Counterexample, Evidence, Exploration, ExplorationEnd, ExplorationProgress,
+    ExploreError, PropertyCoverage, Violated,
+};
+pub use faults::fault::{
+    Action, DiskFault, Fault, FaultDuration, NetworkPartition, NodeBitSet, Trigger,
+};
+pub use footprint::BYTES_PER_NODE;
+pub use gauges::GaugeStats;
+pub use interleaving::{Interleaving, InterleavingStep, StepAction};
+pub use net::link_trace::{LinkSample, LinkTrace, LinkTraceError};
+pub use net::model::{
+    Bandwidth, ChannelFaultNumbers, ChannelModel, ChannelOverride, DelayedMessages, Distances,
+    Loss, NetworkModel, PartialSynchrony, RecordedChannel,
+};
+pub use net::script::MessageScript;
+pub use outcome::{
+    Counters, FaultCount, FaultRepair, KindCounts, MarkCount, MessageCount, MetricsSnapshot,
+    PropertyVerdict, SimOutcome, StopReason,
+};
+pub use ramp::Ramp;
+pub use real_time::{BootState, InputError, InstanceConfig, Output, Packet};
+pub use schedule::queue::{EventQueue, QueueEntry};
+pub use setup::{Interarrival, Job, Limits, Repeat, Setup};
+pub use simulation::Sim;

@@ -1,0 +1,81 @@
+//! Messages that a reliable link buffers until a partition heals.
+
+use std::rc::Rc;
+
+use kernel::id::NodeId;
+use kernel::time::SimDuration;
+
+use super::transit::Transit;
+use crate::sim::engine::AnyEngine;
+use crate::sim::event_log::EventKind;
+use crate::trace::TraceEventKind;
+
+/// A message copy that is waiting for a partition to heal.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct HeldMessage {
+    from: NodeId,
+    to: NodeId,
+    /// Slot of the message.
+    slot: u32,
+    /// The network delay after release, and the additional delay from a Byzantine sender.
+    delay: [SimDuration; 2],
+    /// Whether the copy has a scripted delay. Such a delay suspends deadlines until the copy arrives.
+    is_delayed: bool,
+}
+
+impl AnyEngine<'_> {
+    /// Holds a copy until the partition heals.
+    pub(crate) fn hold(&mut self, copy: Transit, fault: u32, delay: [SimDuration; 2]) {
+        let Transit { from, to, slot, .. } = copy;
+        self.event_log.counters_mut().held += 1;
+        self.record_copy_event(EventKind::Hold, to, slot, fault, |msg, text| {
+            TraceEventKind::Hold {
+                msg,
+                to,
+                text,
+                fault,
+            }
+        });
+        self.net.held.push(HeldMessage {
+            from,
+            to,
+            slot,
+            delay,
+            is_delayed: copy.extra_delay > SimDuration::ZERO,
+        });
+    }
+
+    /// Releases the held copies that are no longer blocked by a partition, in send order.
+    pub(crate) fn release_held(&mut self) {
+        let network = Rc::clone(&self.net.model);
+        for held in std::mem::take(&mut self.net.held) {
+            let HeldMessage {
+                from,
+                to,
+                slot,
+                delay,
+                is_delayed,
+            } = held;
+            if self.faults.partition_between(from, to).is_some() {
+                self.net.held.push(held);
+                continue;
+            }
+            let copy = Transit {
+                from,
+                to,
+                slot,
+                ordinal: 0,
+                size: 0,
+                extra_delay: SimDuration::ZERO,
+            };
+            let model = network.channel_model(from, to);
+            let at = self.arrival_time(&network, model, copy, self.scheduler.now(), delay);
+            if is_delayed {
+                self.suspend_deadlines(self.event_log.last_event(), at);
+            }
+            if self.schedule_arrival(to, at, slot) == 0 {
+                self.release_copy(to, slot);
+            }
+        }
+    }
+}

@@ -1,0 +1,144 @@
+//! The simulated network: its model, its channel state and the messages in flight.
+
+mod byzantine;
+mod channels;
+mod held;
+mod in_flight;
+pub(crate) mod link_trace;
+pub(crate) mod model;
+mod packets;
+mod queued;
+mod receive;
+pub(crate) mod script;
+mod send;
+mod transit;
+
+use std::rc::Rc;
+
+use kernel::id::NodeId;
+use kernel::random::{DrawKey, Purpose};
+
+use crate::sim::cluster::ValueRef;
+use crate::sim::faults::fault::{Action, Fault};
+use crate::sim::schedule::ScheduledEvent;
+use crate::sim::setup::Setup;
+use channels::Channels;
+use held::HeldMessage;
+use in_flight::InFlight;
+use model::NetworkModel;
+use queued::TransmitQueues;
+use script::SendCounts;
+
+/// A bit that is set in the entity of a draw to get a second, independent random stream under the same key.
+pub(crate) const SECOND_DRAW: u64 = 1 << 63;
+
+/// The network model of a run and its runtime state.
+#[derive(Clone)]
+pub(crate) struct NetworkState {
+    model: Rc<NetworkModel>,
+    in_flight: InFlight,
+    channels: Channels,
+    /// Send counters for matching copies against a message script.
+    send_counts: SendCounts,
+    queued: TransmitQueues,
+    /// Copies that are waiting for a partition to heal.
+    held: Vec<HeldMessage>,
+    keys: NetworkKeys,
+    /// Whether the network model is stateless and the same for all channels.
+    is_uniform: bool,
+    /// Whether the network is uniform and only delays messages. Always `false` in real-time mode.
+    only_delays: bool,
+    /// Whether unicasts can be stored in compact form. Requires `only_delays`, no omission faults and no interleaving.
+    compact_unicasts: bool,
+}
+
+/// Keys for the random draws of the network model.
+#[derive(Clone, Copy, Debug)]
+struct NetworkKeys {
+    loss: DrawKey,
+    duplicate: DrawKey,
+    delay: DrawKey,
+    burst: DrawKey,
+    corrupt: DrawKey,
+}
+
+impl NetworkState {
+    pub(crate) fn new(setup: &Setup, is_real_time: bool) -> NetworkState {
+        let only_delays = setup.network.only_delays() && !is_real_time;
+        let is_omission = |fault: &Fault| matches!(fault.action, Action::Omit { .. });
+        let key = |purpose| DrawKey::new(setup.seed, purpose);
+        NetworkState {
+            is_uniform: setup.network.is_uniform(),
+            only_delays,
+            compact_unicasts: only_delays
+                && setup.interleaving.is_none()
+                && !setup.faults.iter().any(is_omission),
+            model: Rc::new(setup.network.clone()),
+            in_flight: InFlight::new(),
+            channels: Channels::default(),
+            send_counts: SendCounts::default(),
+            queued: TransmitQueues::new(),
+            held: Vec::new(),
+            keys: NetworkKeys {
+                loss: key(Purpose::Loss),
+                duplicate: key(Purpose::Duplicate),
+                delay: key(Purpose::Delay),
+                burst: key(Purpose::Burst),
+                corrupt: key(Purpose::Corrupt),
+            },
+        }
+    }
+
+    /// Resets to an empty network with a new setup, and keeps the allocations for messages in flight.
+    pub(crate) fn reset(&mut self, setup: &Setup) {
+        let mut in_flight = std::mem::replace(&mut self.in_flight, InFlight::new());
+        in_flight.clear();
+        *self = NetworkState {
+            in_flight,
+            ..NetworkState::new(setup, false)
+        };
+    }
+
+    pub(crate) fn model(&self) -> Rc<NetworkModel> {
+        Rc::clone(&self.model)
+    }
+
+    /// Returns the total bytes that the messages in flight count toward the memory limit.
+    #[inline]
+    pub(crate) const fn bytes(&self) -> u64 {
+        self.in_flight.bytes()
+    }
+
+    /// Returns the number of copies that have not arrived yet.
+    pub(crate) const fn copies_in_flight(&self) -> u64 {
+        self.in_flight.copies()
+    }
+
+    /// Returns the number of message slots, which approximates the number of messages in flight.
+    #[inline]
+    pub(crate) fn slots(&self) -> usize {
+        self.in_flight.slots()
+    }
+
+    /// Returns the number of copies that are waiting for a partition to heal.
+    #[inline]
+    pub(crate) fn held(&self) -> usize {
+        self.held.len()
+    }
+
+    /// Returns the number of channels that have state.
+    #[inline]
+    pub(crate) fn channels(&self) -> usize {
+        self.channels.len()
+    }
+
+    /// Loads the metadata for the given upcoming events into the CPU cache.
+    pub(crate) fn prefetch(&self, upcoming: &[(NodeId, ScheduledEvent)]) -> u32 {
+        self.in_flight.prefetch(upcoming)
+    }
+
+    /// Returns the sender and the payload of a scheduled message.
+    pub(crate) fn message(&self, scheduled: ScheduledEvent) -> (NodeId, ValueRef) {
+        self.in_flight.message(scheduled)
+    }
+}

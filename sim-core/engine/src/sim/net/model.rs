@@ -1,0 +1,359 @@
+//! The network model: topology, latency, loss, duplication, corruption and bandwidth.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::sync::Arc;
+
+use kernel::id::NodeId;
+use kernel::overlay::Overlay;
+use kernel::random::{Delay, Probability, Sampler};
+use kernel::time::{SimDuration, SimTime};
+
+use super::link_trace::LinkTrace;
+use super::script::MessageScript;
+use crate::sim::faults::fault::NodeBitSet;
+
+/// The model of a fair-loss network, which applies to all messages between two different nodes.
+///
+/// A message from a node to itself bypasses the network and always arrives immediately.
+#[derive(Clone, Debug)]
+pub struct NetworkModel {
+    /// The topology. Messages to a node that is not a neighbor are dropped.
+    pub overlay: Overlay,
+    /// Whether all nodes share one medium (a bus). A multicast is then a single frame, and only one node can transmit
+    /// at a time.
+    pub shared_medium: bool,
+    /// The model for channels that are not listed in [`NetworkModel::overrides`].
+    pub default_channel: ChannelModel,
+    /// Models for specific channels. The last matching entry applies.
+    pub overrides: Vec<ChannelOverride>,
+    /// Propagation delays, which add to the channel latency.
+    pub distances: Distances,
+    /// Whether frames carry a checksum, so that corrupted ones are dropped.
+    pub checksum: bool,
+    /// Whether messages that cross a partition are buffered until the partition heals, which models reliable links. If
+    /// `false`, these messages are dropped.
+    pub buffer_during_partition: bool,
+    /// Whether messages with a forged sender are rejected, which models authenticated links.
+    pub authenticated: bool,
+    /// Optional delay bound after a global stabilization time.
+    pub partial_synchrony: Option<PartialSynchrony>,
+    /// If set, only the message copies listed in this script are delivered. A copy that is listed with a time arrives
+    /// at that virtual time. If that time has already passed when the copy is sent, it arrives immediately. A copy
+    /// without a time has the latency of its channel.
+    pub deliveries: Option<MessageScript>,
+    /// Individual copies with an additional delay.
+    pub delayed_messages: Option<DelayedMessages>,
+}
+
+impl NetworkModel {
+    /// Creates a fully connected, lossless network with a latency of 1 ms.
+    #[must_use]
+    pub fn new(nodes: u32) -> NetworkModel {
+        NetworkModel {
+            overlay: Overlay::complete(nodes),
+            shared_medium: false,
+            default_channel: ChannelModel::default(),
+            overrides: Vec::new(),
+            distances: Distances::None,
+            checksum: true,
+            buffer_during_partition: false,
+            authenticated: false,
+            partial_synchrony: None,
+            deliveries: None,
+            delayed_messages: None,
+        }
+    }
+
+    /// Removes all modeled delay, loss, duplication and corruption, so that only the real transport affects messages.
+    /// Keeps the topology and the assumed link guarantees.
+    #[must_use]
+    pub fn without_emulation(mut self) -> NetworkModel {
+        let is_fifo = self.default_channel.fifo && self.buffer_during_partition;
+        self.default_channel = ChannelModel {
+            latency: Delay::Fixed(SimDuration::ZERO)
+                .sampler()
+                .expect("a fixed delay should be a valid distribution"),
+            fifo: is_fifo,
+            fault_numbers: self.default_channel.fault_numbers,
+            ..ChannelModel::default()
+        };
+        self.overrides.clear();
+        self.distances = Distances::None;
+        self.partial_synchrony = None;
+        self.deliveries = None;
+        self.delayed_messages = None;
+        self
+    }
+
+    /// Returns the global stabilization time, if there is one.
+    pub(crate) fn gst(&self) -> Option<SimTime> {
+        let synchrony = self.partial_synchrony.as_ref()?;
+        Some(SimTime::ZERO.after(synchrony.gst))
+    }
+
+    /// Returns the model of the channel from `from` to `to`. This is the last matching override, or the default if no
+    /// override matches.
+    pub(crate) fn channel_model(&self, from: NodeId, to: NodeId) -> &ChannelModel {
+        let applies = |entry: &&ChannelOverride| entry.from.contains(from) && entry.to.contains(to);
+        let matching = self.overrides.iter().rfind(applies);
+        matching.map_or(&self.default_channel, |entry| &entry.model)
+    }
+
+    /// Returns whether the model is stateless and the same for all channels.
+    pub(crate) fn is_uniform(&self) -> bool {
+        self.overlay.is_complete()
+            && !self.shared_medium
+            && self.overrides.is_empty()
+            && matches!(self.distances, Distances::None)
+            && self.partial_synchrony.is_none()
+            && self.deliveries.is_none()
+            && self.delayed_messages.is_none()
+            && self.default_channel.is_uniform()
+    }
+
+    /// Returns whether the network is uniform and only delays messages.
+    pub(crate) fn only_delays(&self) -> bool {
+        let is_lossless = matches!(self.default_channel.loss, Loss::Bernoulli(p) if p.is_never());
+        self.is_uniform() && is_lossless && self.default_channel.duplicate.is_never()
+    }
+}
+
+/// Propagation delays that depend on the distance between nodes.
+#[derive(Clone, Debug)]
+pub enum Distances {
+    /// No additional delay.
+    None,
+    /// Delays between regions. Each node belongs to one region.
+    Regions {
+        /// Region of each node. The list repeats if it is shorter than the number of nodes.
+        node_regions: Vec<u32>,
+        /// Number of regions.
+        count: u32,
+        /// Matrix of delays in row-major order, with one row per source region.
+        delays: Vec<SimDuration>,
+    },
+    /// A delay for each channel. Unlisted channels have no additional delay.
+    Channels(BTreeMap<(NodeId, NodeId), SimDuration>),
+}
+
+impl Distances {
+    /// Returns the propagation delay from `from` to `to`.
+    #[must_use]
+    pub fn between(&self, from: NodeId, to: NodeId) -> SimDuration {
+        match self {
+            Distances::None => SimDuration::ZERO,
+            Distances::Regions {
+                node_regions,
+                count,
+                delays,
+            } => {
+                let region = |node: NodeId| node_regions[node.index() % node_regions.len()];
+                let index = u64::from(region(from)) * u64::from(*count) + u64::from(region(to));
+                let index = usize::try_from(index).ok();
+                index
+                    .and_then(|index| delays.get(index))
+                    .copied()
+                    .unwrap_or_default()
+            }
+            Distances::Channels(delays_by_channel) => delays_by_channel
+                .get(&(from, to))
+                .copied()
+                .unwrap_or_default(),
+        }
+    }
+}
+
+/// A channel model that replaces the default between two sets of nodes.
+#[derive(Clone, Debug)]
+pub struct ChannelOverride {
+    /// Source nodes.
+    pub from: NodeBitSet,
+    /// Destination nodes.
+    pub to: NodeBitSet,
+    /// Model for these channels.
+    pub model: ChannelModel,
+}
+
+/// The model of a unidirectional channel.
+#[derive(Clone, Debug)]
+pub struct ChannelModel {
+    /// Latency distribution.
+    pub latency: Sampler,
+    /// Loss model.
+    pub loss: Loss,
+    /// Probability that a message that is not lost is duplicated. The duplicate has an independent delay.
+    pub duplicate: Probability,
+    /// Probability that one bit of a message is flipped.
+    pub corrupt: Probability,
+    /// Whether messages arrive in the order in which they were sent.
+    pub fifo: bool,
+    /// Bandwidth limit, or `None` for unlimited bandwidth.
+    pub bandwidth: Option<Bandwidth>,
+    /// Link trace to replay. A channel with a trace has no separate bandwidth limit.
+    pub recorded: Option<RecordedChannel>,
+    /// Fault numbers under which this channel's faults are counted.
+    pub fault_numbers: ChannelFaultNumbers,
+}
+
+/// A channel that replays the trace of a real link.
+#[derive(Clone, Debug)]
+pub struct RecordedChannel {
+    /// The recorded link conditions.
+    pub trace: Arc<LinkTrace>,
+    /// Queue capacity in bytes. See [`Bandwidth::queue`].
+    pub queue: u64,
+}
+
+impl Default for ChannelModel {
+    fn default() -> ChannelModel {
+        let latency = Delay::Fixed(SimDuration::from_millis(1))
+            .sampler()
+            .expect("a fixed delay should be a valid distribution");
+        ChannelModel {
+            latency,
+            loss: Loss::NEVER,
+            duplicate: Probability::NEVER,
+            corrupt: Probability::NEVER,
+            fifo: false,
+            bandwidth: None,
+            recorded: None,
+            fault_numbers: ChannelFaultNumbers::default(),
+        }
+    }
+}
+
+impl ChannelModel {
+    fn is_uniform(&self) -> bool {
+        matches!(self.loss, Loss::Bernoulli(_))
+            && self.corrupt.is_never()
+            && !self.fifo
+            && self.bandwidth.is_none()
+            && self.recorded.is_none()
+    }
+}
+
+/// The numbers that identify a channel's faults in traces and counters. `u32::MAX` means that a fault is not counted.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ChannelFaultNumbers {
+    /// Fault number for message loss.
+    pub loss: u32,
+    /// Fault number for duplication.
+    pub duplicate: u32,
+    /// Fault number for corruption.
+    pub corrupt: u32,
+    /// Fault number for queue overflow.
+    pub overflow: u32,
+}
+
+impl Default for ChannelFaultNumbers {
+    fn default() -> ChannelFaultNumbers {
+        ChannelFaultNumbers {
+            loss: u32::MAX,
+            duplicate: u32::MAX,
+            corrupt: u32::MAX,
+            overflow: u32::MAX,
+        }
+    }
+}
+
+/// A message loss model.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Loss {
+    /// Independent loss of each message with the given probability.
+    Bernoulli(Probability),
+    /// Burst loss (Gilbert 1960, Elliott 1963). The channel is a Markov chain with a good and a bad state, and starts
+    /// in the good state. It can change state before each message, which is then lost with the loss probability of the
+    /// current state.
+    ///
+    /// In the steady state, a fraction `to_bad / (to_bad + to_good)` of the messages see the bad state. The mean burst
+    /// length is `1 / to_good` messages.
+    GilbertElliott {
+        /// Transition probability from the good to the bad state.
+        to_bad: Probability,
+        /// Transition probability from the bad to the good state.
+        to_good: Probability,
+        /// Loss probability in the good state.
+        good: Probability,
+        /// Loss probability in the bad state.
+        bad: Probability,
+    },
+}
+
+impl Loss {
+    /// A lossless channel.
+    pub const NEVER: Loss = Loss::Bernoulli(Probability::NEVER);
+
+    /// Returns whether no message is ever lost, given that a channel starts in the good state.
+    #[must_use]
+    pub const fn is_never(&self) -> bool {
+        match self {
+            Loss::Bernoulli(p) => p.is_never(),
+            Loss::GilbertElliott {
+                to_bad, good, bad, ..
+            } => good.is_never() && (bad.is_never() || to_bad.is_never()),
+        }
+    }
+}
+
+/// Formats the model as, for example, `0.1` or `bursts (0 when good, 1 when bad)`.
+impl fmt::Display for Loss {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Loss::Bernoulli(p) => p.fmt(f),
+            Loss::GilbertElliott { good, bad, .. } => {
+                write!(f, "bursts ({good} when good, {bad} when bad)")
+            }
+        }
+    }
+}
+
+impl From<Probability> for Loss {
+    fn from(p: Probability) -> Loss {
+        Loss::Bernoulli(p)
+    }
+}
+
+/// The bandwidth limit of a channel. Messages are transmitted in order, and each takes `8 · bytes / bits_per_second`
+/// seconds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Bandwidth {
+    /// Bit rate. Must be greater than zero.
+    pub bits_per_second: u64,
+    /// Queue capacity in bytes, including the message being transmitted. A message that does not fit is dropped (tail
+    /// drop).
+    pub queue: u64,
+}
+
+impl Bandwidth {
+    /// Returns the transmission time for `bytes` bytes in nanoseconds, rounded up.
+    pub(crate) fn transmission_time(self, bytes: u64) -> u64 {
+        let time = (u128::from(bytes) * 8_000_000_000).div_ceil(u128::from(self.bits_per_second));
+        u64::try_from(time).unwrap_or(u64::MAX)
+    }
+
+    /// Returns the number of queued bytes when the channel will be busy for another `nanos` nanoseconds.
+    pub(crate) fn queued_bytes(self, nanos: u64) -> u64 {
+        let bytes = u128::from(nanos) * u128::from(self.bits_per_second) / 8_000_000_000;
+        u64::try_from(bytes).unwrap_or(u64::MAX)
+    }
+}
+
+/// A fault that delays individual message copies.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct DelayedMessages {
+    /// The selected copies and their additional delays.
+    pub copies: MessageScript,
+    /// Fault number under which the delays are counted.
+    pub number: u32,
+}
+
+/// Partial synchrony (Dwork, Lynch, Stockmeyer 1988). Delays follow the channel models until the global stabilization
+/// time (GST) and are bounded afterward. A message sent before GST arrives by `gst + bound`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct PartialSynchrony {
+    /// The global stabilization time.
+    pub gst: SimDuration,
+    /// Maximum message delay after GST.
+    pub bound: SimDuration,
+}

@@ -1,0 +1,116 @@
+//! Sending and receiving packets over a real network in real-time mode.
+
+use kernel::id::NodeId;
+use kernel::port::Group;
+use kernel::time::{SimDuration, SimTime};
+
+use super::in_flight::Envelope;
+use crate::sim::cluster::ValueRef;
+use crate::sim::engine::AnyEngine;
+use crate::sim::real_time::{InputError, Output, Packet};
+use crate::sim::schedule::ScheduledEvent;
+
+/// The delay bound that is assumed for a source of delay that has no bound in the network model, such as queueing.
+const MAX_HOLD_TIME: SimDuration = SimDuration::from_secs(60);
+
+impl AnyEngine<'_> {
+    /// Returns the maximum delay that the channel model and Byzantine faults can assign to a copy.
+    fn max_delay(&self, from: NodeId, to: NodeId) -> SimDuration {
+        let model = self.net.model.channel_model(from, to);
+        let recorded = model.recorded.as_ref().map(|recorded| &recorded.trace);
+        let has_queue = model.bandwidth.is_some() || recorded.is_some_and(|it| it.is_limited());
+        let queueing_delay = if has_queue {
+            MAX_HOLD_TIME
+        } else {
+            SimDuration::ZERO
+        };
+        let recorded = recorded.map_or(SimDuration::ZERO, |it| it.max_delay());
+        let byzantine_delay = self.faults.max_send_delay();
+        let network = &self.net.model;
+        let is_scripted = network.deliveries.is_some() || network.delayed_messages.is_some();
+        let scripted_delay = if is_scripted {
+            MAX_HOLD_TIME
+        } else {
+            SimDuration::ZERO
+        };
+        let latency = model.latency.upper_bound().min(MAX_HOLD_TIME);
+        let distance = self.net.model.distances.between(from, to);
+        let delays = [
+            latency,
+            distance,
+            recorded,
+            queueing_delay,
+            byzantine_delay,
+            scripted_delay,
+        ]
+        .map(SimDuration::as_nanos);
+        SimDuration::from_nanos(delays.into_iter().fold(0, u64::saturating_add))
+    }
+
+    /// Emits a copy as a packet that is to be delivered at time `at`.
+    pub(crate) fn emit_packet(&mut self, to: NodeId, at: SimTime, slot: u32) {
+        let message = self.net.in_flight.get(slot);
+        let offset = message.copy_index(to, &self.net.model.overlay);
+        let Some(real_time) = &mut self.real_time else {
+            return;
+        };
+        let payload = self.cluster.value(ValueRef::Message(message.body));
+        let body = real_time.encode_cached((message.first_message, slot), |buffer| {
+            payload.encode_into(buffer)
+        });
+        let now = self.scheduler.now().as_nanos();
+        real_time.push_output(Output::Sent(Packet {
+            from: message.from,
+            to,
+            number: message.first_message + offset,
+            event: message.first_event + offset,
+            depth: message.depth,
+            sent_at: message.sent_at,
+            delay: SimDuration::from_nanos(at.as_nanos().saturating_sub(now)),
+            body,
+        }));
+    }
+
+    /// Accepts an incoming packet and schedules its delivery after the packet's delay. With a delay of zero, the next
+    /// call of [`AnyEngine::advance`] delivers it.
+    ///
+    /// # Errors
+    /// Returns an error if the destination is not local, the sender is unknown, the delay is too long or the payload
+    /// cannot be decoded.
+    pub fn receive(&mut self, now: SimTime, packet: &Packet) -> Result<(), InputError> {
+        let Packet { from, to, .. } = *packet;
+        self.ensure_local(to)?;
+        if from.index() >= self.processes.len() {
+            return Err(InputError::UnknownSender);
+        }
+        // The delay is not authenticated, so limit it to values that an honest sender could use.
+        if packet.delay > self.max_delay(from, to) {
+            return Err(InputError::DelayTooLong);
+        }
+        let body = self.cluster.decode_message(&packet.body);
+        let body = body.ok_or(InputError::Malformed)?;
+        self.scheduler.advance(now);
+        let slot = self.net.in_flight.insert(Envelope {
+            body,
+            from,
+            // A packet from the network never counts as a node's message to itself, even if `from` equals `to`.
+            sender: if from == to { NodeId::ALL } else { from },
+            to: Group::One(to),
+            ordinal: u32::try_from(packet.number & u64::from(u32::MAX)).unwrap_or_default(),
+            first_receiver_index: 0,
+            sent_at: packet.sent_at,
+            first_event: packet.event,
+            first_message: packet.number,
+            depth: packet.depth,
+            remaining: 0,
+            size: u32::try_from(packet.body.len()).unwrap_or(u32::MAX),
+        });
+        self.set_expected_copies(slot, 1);
+        let mut at = self.scheduler.now().after(packet.delay);
+        if self.net.model.channel_model(from, to).fifo {
+            at = self.net.channels.fifo_arrival(from, to, at);
+        }
+        self.scheduler.push(at, to, ScheduledEvent::Message(slot));
+        Ok(())
+    }
+}

@@ -1,0 +1,128 @@
+//! The receive path, which delivers a message copy to its destination.
+
+use kernel::id::NodeId;
+
+use super::in_flight::ArrivingCopy;
+use crate::sim::cluster::{ErasedEvent, ValueRef};
+use crate::sim::engine::AnyEngine;
+use crate::sim::event_log::EventKind;
+use crate::sim::interpret::EventCause;
+use crate::sim::processes::fault_state::NodeFlags;
+use crate::sim::schedule::ScheduledEvent;
+use crate::trace::{DropReason, TraceEventKind};
+
+/// Node flags that can prevent a message from being received.
+const AFFECTS_RECEIVING: NodeFlags = NodeFlags::DOWN.with(NodeFlags::OMITS);
+
+impl AnyEngine<'_> {
+    /// Handles the arrival of a message copy at a node that is not busy.
+    #[inline(always)] // Inlined into the event loop.
+    pub(crate) fn arrive(&mut self, node: NodeId, message: ScheduledEvent) {
+        match message {
+            // Separate calls let the compiler specialize `deliver` for the constant fields of a unicast.
+            ScheduledEvent::Unicast(slot) => {
+                let copy = self.net.in_flight.arrive_unicast(slot);
+                self.deliver(node, copy);
+            }
+            ScheduledEvent::Message(slot) => {
+                let overlay = &self.net.model.overlay;
+                let copy = self.net.in_flight.arrive(slot, node, overlay);
+                self.deliver(node, copy);
+            }
+            _ => unreachable!("the arriving event should be a message"),
+        }
+    }
+
+    #[inline(always)]
+    fn deliver(&mut self, node: NodeId, copy: ArrivingCopy) {
+        if self.processes.has_any_flag(node, AFFECTS_RECEIVING)
+            && let Some(reason) = self.receive_drop_reason(node, &copy)
+        {
+            return self.drop_at_receiver(node, &copy, reason);
+        }
+        let ArrivingCopy {
+            body: slot,
+            from,
+            is_loopback,
+            depth,
+            is_last_copy,
+            ..
+        } = copy;
+        let event = self.event(EventKind::Recv, node, copy.number);
+        self.trace_event(event, copy.event, node, |summarize| TraceEventKind::Recv {
+            msg: copy.number,
+            from,
+            sent: copy.sent_at,
+            text: summarize(ValueRef::Message(slot)),
+        });
+        self.event_log.counters_mut().received += u64::from(!is_loopback);
+        let (input, cause) = (
+            ErasedEvent::Message {
+                from,
+                slot,
+                is_last_copy,
+            },
+            EventCause { event, depth },
+        );
+        if !is_loopback && self.faults.counts_receives() {
+            return self.handle_and_count_receive(node, slot, input, cause);
+        }
+        self.handle(node, input, cause);
+    }
+
+    /// Handles a message and counts it for the fault triggers. The summary is built first, because the handler consumes
+    /// the message.
+    #[cold]
+    fn handle_and_count_receive(
+        &mut self,
+        node: NodeId,
+        slot: u32,
+        input: ErasedEvent,
+        cause: EventCause,
+    ) {
+        let summary = self.cluster.value(ValueRef::Message(slot)).to_string();
+        self.handle(node, input, cause);
+        self.count_receive(node, &summary, cause.event);
+    }
+
+    /// Returns the reason to drop an arriving copy, if the node is down or has a receive omission.
+    #[cold]
+    fn receive_drop_reason(&self, node: NodeId, copy: &ArrivingCopy) -> Option<DropReason> {
+        if let Some(fault) = self.processes.down_fault(node) {
+            return Some(DropReason::Down(fault));
+        }
+        let ArrivingCopy {
+            sender, ordinal, ..
+        } = *copy;
+        let omission = self.processes.receive_omission(node, sender, ordinal);
+        omission.map(DropReason::NotReceived)
+    }
+
+    #[cold]
+    fn drop_at_receiver(&mut self, node: NodeId, copy: &ArrivingCopy, reason: DropReason) {
+        let ArrivingCopy {
+            number: msg,
+            from: peer,
+            ..
+        } = *copy;
+        let event = if let DropReason::NotReceived(fault) = reason {
+            let event = self.event(EventKind::ReceiveOmitted, node, msg);
+            self.event_log.counters_mut().omitted += 1;
+            self.record_fault_effect(fault, event);
+            self.report_omission(node, event);
+            event
+        } else {
+            self.event_log.counters_mut().to_crashed += u64::from(!copy.is_loopback);
+            self.event(EventKind::Drop, node, msg)
+        };
+        self.trace_event(event, copy.event, node, |summarize| TraceEventKind::Drop {
+            msg,
+            peer,
+            text: summarize(ValueRef::Message(copy.body)),
+            reason,
+        });
+        if copy.is_last_copy {
+            self.cluster.free(ValueRef::Message(copy.body));
+        }
+    }
+}

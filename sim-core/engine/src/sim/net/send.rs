@@ -1,0 +1,282 @@
+//! The send path for unicasts and multicasts. A fault can occur between any two copies of a multicast.
+//!
+//! A multicast is a single message with a single ordinal, and uses one draw per receiver and purpose. The draws depend
+//! only on the seed, the sender, the ordinal and the receiver, so they are stable when other parts of a run change.
+
+use std::rc::Rc;
+
+use kernel::id::NodeId;
+use kernel::port::Group;
+use kernel::receivers::Receivers;
+
+use super::in_flight::Envelope;
+use crate::sim::activity::Activity;
+use crate::sim::cluster::{Transmission, ValueRef};
+use crate::sim::engine::AnyEngine;
+use crate::sim::interpret::EventCause;
+use crate::sim::processes::fault_state::NodeFlags;
+use crate::sim::schedule::ScheduledEvent;
+use crate::trace::{TraceEvent, TraceEventKind};
+
+/// Node flags that affect outgoing messages.
+const AFFECTS_SENDING: NodeFlags = NodeFlags::BYZANTINE_SENDS.with(NodeFlags::OMITS);
+
+impl AnyEngine<'_> {
+    /// Sends a message from a node.
+    #[inline(always)]
+    pub(crate) fn transmit(
+        &mut self,
+        from: NodeId,
+        transmission: &Transmission,
+        cause: EventCause,
+    ) {
+        self.activity.set(Activity::Network);
+        match transmission.to {
+            Group::One(to) if self.can_use_fast_path(from, to) => {
+                self.send_fast_path(from, to, transmission, cause);
+            }
+            _ => self.send_to_group(from, transmission, cause),
+        }
+        self.activity.set(Activity::Engine);
+    }
+
+    /// Returns whether a unicast can take the fast path. This requires that tracing is off and that delay is the
+    /// network's only effect on the message.
+    #[inline]
+    fn can_use_fast_path(&self, from: NodeId, to: NodeId) -> bool {
+        const OBSERVES_SENDING: NodeFlags = NodeFlags::SEND_TRIGGER.with(NodeFlags::TAPPED);
+        self.net.compact_unicasts
+            && !self
+                .processes
+                .has_any_flag(from, AFFECTS_SENDING.with(OBSERVES_SENDING))
+            && self.faults.has_no_partitions()
+            && !self.event_log.is_recording()
+            && to != from
+            && to.index() < self.processes.len()
+    }
+
+    /// Sends a unicast on the fast path, which covers nearly all unicasts. Equivalent to [`AnyEngine::send`] without
+    /// the checks for disabled features. Without this path, benchmark W2 takes 1.5 times as long, and 2.5 times as long
+    /// if a million messages are in flight.
+    #[inline(always)]
+    fn send_fast_path(
+        &mut self,
+        from: NodeId,
+        to: NodeId,
+        transmission: &Transmission,
+        cause: EventCause,
+    ) {
+        let now = self.scheduler.now();
+        let (first_event, first_message) =
+            self.event_log
+                .register_send(now, from, transmission.to, 0..1, 1, &transmission.digest);
+        self.event_log.counters_mut().frames += 1;
+        let size_and_depth = [transmission.digest.size, cause.depth];
+        let in_flight = &mut self.net.in_flight;
+        let scheduled =
+            if in_flight.insert_unicast(transmission.body, from, size_and_depth, first_message) {
+                ScheduledEvent::Unicast(transmission.body)
+            } else {
+                let message =
+                    self.build_envelope(from, transmission, cause, [first_event, first_message]);
+                let slot = self.net.in_flight.insert(message);
+                self.set_expected_copies(slot, 1);
+                ScheduledEvent::Message(slot)
+            };
+        let key = self.net.keys.delay;
+        let draws = key.at(u64::from(from.0), u64::from(transmission.ordinal));
+        let delay = self.net.model.default_channel.latency.sample(draws, to.0);
+        self.activity.set(Activity::Queue);
+        self.scheduler.push(now.after(delay), to, scheduled);
+        self.update_pending_max();
+    }
+
+    /// Sends a unicast or multicast. If a fault trigger fires partway through a multicast, the fault begins before the
+    /// remaining copies are sent.
+    fn send_to_group(&mut self, from: NodeId, transmission: &Transmission, cause: EventCause) {
+        self.net.channels.begin_send();
+        let mut receivers = transmission.to.receivers(from, &self.net.model.overlay);
+        loop {
+            let Some(copies_before_fault) = self.sends_before_fault(from, receivers.remote_count())
+            else {
+                return self.send(from, transmission, &receivers, cause);
+            };
+            let first = receivers.split_front(copies_before_fault);
+            let body = self
+                .cluster
+                .clone_value(ValueRef::Message(transmission.body))
+                .slot();
+            self.send(
+                from,
+                &Transmission {
+                    body,
+                    ..*transmission
+                },
+                &first,
+                cause,
+            );
+            // If the fault is a crash, the remaining receivers get no copy.
+            self.begin_faults_after_sends(from, cause.event);
+            if !self.processes.is_up(from) || receivers.indices().is_empty() {
+                return self.cluster.free(ValueRef::Message(transmission.body));
+            }
+        }
+    }
+
+    /// Sends a copy to each of the receivers.
+    pub(crate) fn send(
+        &mut self,
+        from: NodeId,
+        transmission: &Transmission,
+        receivers: &Receivers,
+        cause: EventCause,
+    ) {
+        let Transmission {
+            to,
+            ordinal,
+            ref digest,
+            body,
+        } = *transmission;
+        let indices = receivers.indices();
+        let (to_others, copies) = (receivers.remote_count(), indices.end - indices.start);
+        if copies == 0 {
+            return self.cluster.free(ValueRef::Message(body));
+        }
+        let (now, network) = (self.scheduler.now(), &Rc::clone(&self.net.model));
+        let event_log = &mut self.event_log;
+        let first = event_log.register_send(now, from, to, indices.clone(), to_others, digest);
+        if !network.shared_medium {
+            event_log.counters_mut().frames += to_others;
+        } else if to_others > 0 && self.net.channels.is_new_frame() {
+            event_log.counters_mut().frames += 1;
+        }
+        self.record_send(from, body, receivers, cause, first);
+        if self.processes.has_any_flag(from, NodeFlags::TAPPED) {
+            self.capture(from, receivers, ordinal, first.0);
+        }
+        let mut message = self.build_envelope(from, transmission, cause, first.into());
+        message.first_receiver_index = indices.start;
+        let is_affected = self.processes.has_any_flag(from, AFFECTS_SENDING);
+        if is_affected {
+            message.from = self.claimed_sender(from, first.0);
+        }
+        let slot = self.net.in_flight.insert(message);
+        // A node that acts on a corrupted or forged message can reply to a nonexistent node. There is no channel to
+        // such a node.
+        let receiver_exists = !matches!(to, Group::One(to) if to.index() >= self.processes.len());
+        let is_uniform = self.net.is_uniform
+            && self.faults.has_no_partitions()
+            && !is_affected
+            && receiver_exists;
+        let arrivals = match receivers.id_ranges() {
+            _ if self.step_inputs.is_some() => self.transmit_unchanged(from, receivers, slot),
+            Some(ranges) if is_uniform && self.net.only_delays => {
+                let key = self.net.keys.delay;
+                let draws = key.at(u64::from(from.0), u64::from(ordinal));
+                self.activity.set(Activity::Queue);
+                self.scheduler.schedule_multicast(
+                    from,
+                    ranges,
+                    ScheduledEvent::Message(slot),
+                    draws,
+                );
+                copies
+            }
+            _ if is_uniform => self.transmit_uniform(network, from, receivers, slot, ordinal),
+            _ => self.transmit_each(network, from, receivers, slot, ordinal, digest.size),
+        };
+        self.set_expected_copies(slot, arrivals);
+        self.update_pending_max();
+    }
+
+    /// Fires the eavesdroppers that capture copies of a message. A copy is captured when it leaves the sender, even if
+    /// the network then drops it.
+    #[cold]
+    fn capture(&mut self, from: NodeId, receivers: &Receivers, ordinal: u32, first_event: u64) {
+        let taps = self.processes.fault_state(from).taps.clone();
+        for (event, to) in (first_event..).zip(receivers.iter()) {
+            let has_channel =
+                to != from && self.net.model.overlay.neighbor_index(from, to).is_some();
+            if !has_channel
+                || self
+                    .processes
+                    .send_omission(from, to, ordinal.into())
+                    .is_some()
+            {
+                continue;
+            }
+            for (_, fault) in taps.iter().filter(|(tapped, _)| tapped.contains(to)) {
+                self.record_fault_effect(fault, event);
+            }
+        }
+    }
+
+    /// Sets the number of copies of a message that will arrive, and frees the payload if there are none.
+    pub(crate) fn set_expected_copies(&mut self, slot: u32, copies: u32) {
+        if let Some(body) = self.net.in_flight.set_remaining(slot, copies) {
+            self.cluster.free(ValueRef::Message(body));
+        }
+    }
+
+    /// Builds the envelope of a message from the event number and the message number of its first copy.
+    #[inline]
+    fn build_envelope(
+        &self,
+        from: NodeId,
+        transmission: &Transmission,
+        cause: EventCause,
+        [first_event, first_message]: [u64; 2],
+    ) -> Envelope {
+        Envelope {
+            body: transmission.body,
+            from,
+            sender: from,
+            to: transmission.to,
+            ordinal: transmission.ordinal,
+            first_receiver_index: 0,
+            sent_at: self.scheduler.now(),
+            first_event,
+            first_message,
+            depth: cause.depth,
+            remaining: 1,
+            size: transmission.digest.size,
+        }
+    }
+
+    #[inline]
+    fn update_pending_max(&mut self) {
+        let pending = self.scheduler.pending() as u64;
+        let peak = &mut self.event_log.counters_mut().peak_pending;
+        *peak = pending.max(*peak);
+    }
+
+    /// Appends a send event for each copy to the trace. Does nothing if no trace is being recorded.
+    fn record_send(
+        &mut self,
+        from: NodeId,
+        body: u32,
+        receivers: &Receivers,
+        cause: EventCause,
+        (event, message): (u64, u64),
+    ) {
+        let Some(recorder) = self.event_log.recorder() else {
+            return;
+        };
+        self.activity.set(Activity::Trace);
+        let text = recorder.intern_summary(self.cluster.value(ValueRef::Message(body)));
+        for (offset, to) in (0..).zip(receivers.iter()) {
+            recorder.record(TraceEvent {
+                id: event + offset,
+                cause: cause.event,
+                at: self.scheduler.now(),
+                node: from,
+                kind: TraceEventKind::Send {
+                    msg: message + offset,
+                    to,
+                    text,
+                },
+            });
+        }
+        self.activity.set(Activity::Network);
+    }
+}

@@ -1,0 +1,543 @@
+//! Applies the network model to each message copy: loss, delay, duplication, corruption and partitions.
+
+use kernel::id::NodeId;
+use kernel::port::Group;
+use kernel::receivers::Receivers;
+use kernel::time::{SimDuration, SimTime};
+
+use super::SECOND_DRAW;
+use super::in_flight::Envelope;
+use super::model::{ChannelModel, DelayedMessages, Loss, NetworkModel, PartialSynchrony};
+use super::script::MessageScript;
+use crate::sim::activity::Activity;
+use crate::sim::cluster::ValueRef;
+use crate::sim::engine::AnyEngine;
+use crate::sim::event_log::EventKind;
+use crate::sim::schedule::ScheduledEvent;
+use crate::trace::{DropReason, StringId, TraceEventKind};
+
+/// A message copy in transit, with its endpoints and the ordinal for its random draws.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Transit {
+    pub(crate) from: NodeId,
+    pub(crate) to: NodeId,
+    pub(crate) slot: u32,
+    pub(crate) ordinal: u64,
+    /// Payload size in bytes.
+    pub(crate) size: u64,
+    /// Additional scripted delay.
+    pub(crate) extra_delay: SimDuration,
+}
+
+impl AnyEngine<'_> {
+    /// Transmits all copies of a message over a uniform, stateless network, and returns the number of scheduled
+    /// arrivals.
+    ///
+    /// This is a fast path. [`AnyEngine::transmit_each`] gives the same result, but makes a whole run execute 1.4 times
+    /// as many instructions: 1,281 instead of 929 per copy for a multicast to 400 nodes with 1% loss.
+    pub(crate) fn transmit_uniform(
+        &mut self,
+        network: &NetworkModel,
+        from: NodeId,
+        receivers: &Receivers,
+        slot: u32,
+        ordinal: u32,
+    ) -> u32 {
+        let (now, sender, ordinal) = (self.scheduler.now(), u64::from(from.0), u64::from(ordinal));
+        let ChannelModel {
+            latency,
+            duplicate: duplication,
+            loss: Loss::Bernoulli(loss_probability),
+            fault_numbers,
+            ..
+        } = &network.default_channel
+        else {
+            unreachable!("a uniform network should have Bernoulli loss")
+        };
+        let keys = self.net.keys;
+        let delay = keys.delay.at(sender, ordinal);
+        let loss = (!loss_probability.is_never()).then(|| keys.loss.at(sender, ordinal));
+        // A duplicate samples its delay with a separate key, so that the delay of the original is unaffected.
+        let duplicate = (!duplication.is_never()).then(|| {
+            let key = keys.duplicate;
+            (
+                key.at(sender, ordinal),
+                key.at(sender | SECOND_DRAW, ordinal),
+            )
+        });
+        let mut arrivals = 0;
+        for to in receivers.iter() {
+            if to == from {
+                // A message to the sender itself bypasses the network.
+                arrivals += self.schedule_local_arrival(to, now, slot);
+                continue;
+            }
+            if loss.is_some_and(|draws| draws.chance(to.0, *loss_probability)) {
+                self.drop_copy(to, slot, DropReason::Lost(fault_numbers.loss));
+                continue;
+            }
+            arrivals += self.schedule_arrival(to, now.after(latency.sample(delay, to.0)), slot);
+            let duplicate_draws =
+                duplicate.filter(|(decision, _)| decision.chance(to.0, *duplication));
+            if let Some((_, duplicate_delay)) = duplicate_draws {
+                self.record_duplicate(to, slot, fault_numbers.duplicate);
+                arrivals += self.schedule_arrival(
+                    to,
+                    now.after(latency.sample(duplicate_delay, to.0)),
+                    slot,
+                );
+            }
+        }
+        arrivals
+    }
+
+    /// Transmits each copy of a message through the full network and fault model. Returns the number of scheduled
+    /// arrivals.
+    pub(crate) fn transmit_each(
+        &mut self,
+        network: &NetworkModel,
+        from: NodeId,
+        receivers: &Receivers,
+        slot: u32,
+        ordinal: u32,
+        size: u32,
+    ) -> u32 {
+        let mut arrivals = 0;
+        for to in receivers.iter() {
+            if to == from {
+                arrivals += self.schedule_local_arrival(to, self.scheduler.now(), slot);
+                continue;
+            }
+            let copy = Transit {
+                from,
+                to,
+                slot,
+                ordinal: ordinal.into(),
+                size: size.into(),
+                extra_delay: SimDuration::ZERO,
+            };
+            match self.transmit_copy(network, copy) {
+                Ok(copies) => arrivals += copies,
+                Err(reason) => self.drop_copy(to, slot, reason),
+            }
+        }
+        arrivals
+    }
+
+    /// Transmits all copies of a message without loss or delay, because an interleaving decides their fate. Returns the
+    /// number of scheduled arrivals.
+    #[cold]
+    pub(crate) fn transmit_unchanged(
+        &mut self,
+        from: NodeId,
+        receivers: &Receivers,
+        slot: u32,
+    ) -> u32 {
+        let mut arrivals = 0;
+        for to in receivers.iter() {
+            if to == from || self.net.model.overlay.neighbor_index(from, to).is_some() {
+                arrivals += self.schedule_local_arrival(to, self.scheduler.now(), slot);
+            } else {
+                self.drop_copy(to, slot, DropReason::NoChannel);
+            }
+        }
+        arrivals
+    }
+
+    /// Loses a copy that has been removed from the queue.
+    pub(crate) fn lose_in_flight(&mut self, to: NodeId, copy: ScheduledEvent, fault: u32) {
+        let slot = envelope_slot(copy);
+        self.drop_copy(to, slot, DropReason::Lost(fault));
+        self.release_copy(to, slot);
+    }
+
+    /// Removes one expected arrival of a message, and frees the payload after the last one.
+    pub(crate) fn release_copy(&mut self, to: NodeId, slot: u32) {
+        let copy = self.net.in_flight.arrive(slot, to, &self.net.model.overlay);
+        if copy.is_last_copy {
+            self.cluster.free(ValueRef::Message(copy.body));
+        }
+    }
+
+    /// Lets a copy arrive one more time. The caller schedules the arrival.
+    pub(crate) fn duplicate_in_flight(&mut self, to: NodeId, copy: ScheduledEvent, fault: u32) {
+        self.record_duplicate(to, envelope_slot(copy), fault);
+        self.net.in_flight.add_copy(envelope_slot(copy));
+    }
+
+    /// Transmits one copy. Returns the number of arrivals that were scheduled, or the reason that the copy was dropped.
+    fn transmit_copy(&mut self, network: &NetworkModel, copy: Transit) -> Result<u32, DropReason> {
+        let Transit {
+            from, to, ordinal, ..
+        } = copy;
+        if let Some(deliveries) = &network.deliveries {
+            return self.transmit_scripted(network, deliveries, copy);
+        }
+        let extra_delay = match &network.delayed_messages {
+            Some(extra_delay) => self.scripted_delay(extra_delay, copy),
+            None => SimDuration::ZERO,
+        };
+        let copy = Transit {
+            extra_delay,
+            ..copy
+        };
+        if network.overlay.neighbor_index(from, to).is_none() {
+            return Err(DropReason::NoChannel);
+        }
+        if let Some(fault) = self.processes.send_omission(from, to, ordinal) {
+            return Err(DropReason::NotSent(fault));
+        }
+        if let Some(fault) = self.rejected_forgery(network, from) {
+            return Err(DropReason::ForgeryRejected(fault));
+        }
+        let (model, now) = (network.channel_model(from, to), self.scheduler.now());
+        let channels = &mut self.net.channels;
+        let departure = channels
+            .departure(now, model, network.shared_medium, copy)
+            .ok_or(DropReason::Overflow(model.fault_numbers.overflow))?;
+        if departure > now {
+            self.queue_copy(copy, departure);
+            return Ok(1);
+        }
+        self.depart(network, copy)
+    }
+
+    /// Applies the network's faults to a copy that leaves its sender now. Returns the number of arrivals that were
+    /// scheduled, or the reason that the copy was dropped.
+    pub(crate) fn depart(
+        &mut self,
+        network: &NetworkModel,
+        copy: Transit,
+    ) -> Result<u32, DropReason> {
+        let Transit {
+            from, to, ordinal, ..
+        } = copy;
+        let (model, departure) = (network.channel_model(from, to), self.scheduler.now());
+        let partition = self.faults.partition_between(from, to);
+        if let Some(fault) = partition.filter(|_| !network.buffer_during_partition) {
+            return Err(DropReason::Partitioned(fault));
+        }
+        let keys = self.net.keys;
+        // Loss occurs after transmission, so a lost message still consumes bandwidth.
+        if self.net.channels.is_lost(departure, &keys, model, copy) {
+            return Err(DropReason::Lost(model.fault_numbers.loss));
+        }
+        let is_corrupted = !model.corrupt.is_never() && {
+            let draws = keys.corrupt.at(u64::from(from.0), ordinal);
+            draws.chance(to.0, model.corrupt)
+        };
+        if !is_corrupted {
+            return Ok(self.propagate(network, model, copy, departure, partition));
+        }
+        if network.checksum {
+            return Err(DropReason::Corrupted(model.fault_numbers.corrupt));
+        }
+        // A corrupted copy has its own payload, so it is stored as a separate message.
+        if let Some(slot) = self.corrupt(copy, model.fault_numbers.corrupt) {
+            let copies = self.propagate(
+                network,
+                model,
+                Transit { slot, ..copy },
+                departure,
+                partition,
+            );
+            self.set_expected_copies(slot, copies);
+        }
+        Ok(0)
+    }
+
+    /// Returns the scripted additional delay of a copy.
+    fn scripted_delay(&mut self, extra_delay: &DelayedMessages, copy: Transit) -> SimDuration {
+        let body = self.net.in_flight.get(copy.slot).body;
+        let text = self.cluster.value(ValueRef::Message(body)).to_string();
+        let entries =
+            self.net
+                .send_counts
+                .count_and_look_up(&extra_delay.copies, copy.from, copy.to, &text);
+        entries.last().copied().flatten().unwrap_or_default()
+    }
+
+    /// Transmits one copy when a script specifies which copies are delivered.
+    fn transmit_scripted(
+        &mut self,
+        network: &NetworkModel,
+        deliveries: &MessageScript,
+        copy: Transit,
+    ) -> Result<u32, DropReason> {
+        let Transit {
+            from,
+            to,
+            slot,
+            ordinal,
+            ..
+        } = copy;
+        let body = self.net.in_flight.get(slot).body;
+        let text = self.cluster.value(ValueRef::Message(body)).to_string();
+        let times = self
+            .net
+            .send_counts
+            .count_and_look_up(deliveries, from, to, &text);
+        let number = network.default_channel.fault_numbers.loss;
+        if times.is_empty() {
+            return Err(DropReason::Lost(number));
+        }
+        if network.overlay.neighbor_index(from, to).is_none() {
+            return Err(DropReason::NoChannel);
+        }
+        let now = self.scheduler.now();
+        let mut copies = 0;
+        for (index, at) in times.iter().enumerate() {
+            let is_duplicate = index > 0;
+            let at = match at {
+                Some(at) => now.max(SimTime::ZERO.after(*at)),
+                None => {
+                    let sender = u64::from(from.0) | if is_duplicate { SECOND_DRAW } else { 0 };
+                    let draws = self.net.keys.delay.at(sender, ordinal);
+                    now.after(network.channel_model(from, to).latency.sample(draws, to.0))
+                }
+            };
+            let at = match network.channel_model(from, to).fifo {
+                true => self.net.channels.fifo_arrival(from, to, at),
+                false => at,
+            };
+            if is_duplicate {
+                self.record_duplicate(to, slot, number);
+            }
+            copies += self.schedule_arrival(to, at, slot);
+        }
+        Ok(copies)
+    }
+
+    /// Schedules the arrival of a copy and of a possible duplicate, or holds the copy until a partition heals. Returns
+    /// the number of arrivals.
+    fn propagate(
+        &mut self,
+        network: &NetworkModel,
+        model: &ChannelModel,
+        copy: Transit,
+        departure: SimTime,
+        partition: Option<u32>,
+    ) -> u32 {
+        let Transit {
+            from,
+            to,
+            slot,
+            ordinal,
+            ..
+        } = copy;
+        let (sender, keys) = (u64::from(from.0), self.net.keys);
+        let recorded = model.recorded.as_ref();
+        let recorded = recorded.map(|recorded| recorded.trace.delay_and_loss(departure).0);
+        let distance = network.distances.between(from, to);
+        let distance = distance.saturating_add(recorded.unwrap_or_default());
+        let delay = model.latency.sample(keys.delay.at(sender, ordinal), to.0);
+        let delay = delay
+            .saturating_add(distance)
+            .saturating_add(copy.extra_delay);
+        if let Some(DelayedMessages { number, .. }) = network
+            .delayed_messages
+            .as_ref()
+            .filter(|_| copy.extra_delay > SimDuration::ZERO)
+        {
+            let message = self.net.in_flight.get(slot);
+            let event = message.first_event + message.copy_index(to, &network.overlay);
+            self.record_fault_effect(*number, event);
+            self.suspend_deadlines(event, departure.after(delay));
+        }
+        let extra_delay = self.byzantine_delay(from, slot, to);
+        if let Some(fault) = partition {
+            self.hold(copy, fault, [delay, extra_delay]);
+            return 1;
+        }
+        let at = self.arrival_time(network, model, copy, departure, [delay, extra_delay]);
+        let copies = self.schedule_arrival(to, at, slot);
+        let key = keys.duplicate;
+        if model.duplicate.is_never() || !key.at(sender, ordinal).chance(to.0, model.duplicate) {
+            return copies;
+        }
+        self.record_duplicate(to, slot, model.fault_numbers.duplicate);
+        let delay = model
+            .latency
+            .sample(key.at(sender | SECOND_DRAW, ordinal), to.0);
+        let delay = delay.saturating_add(distance);
+        let at = self.arrival_time(network, model, copy, departure, [delay, extra_delay]);
+        copies + self.schedule_arrival(to, at, slot)
+    }
+
+    /// Flips one bit in a copy. Returns the slot of the corrupted message, or `None` if the corrupted bytes cannot be
+    /// decoded.
+    fn corrupt(&mut self, copy: Transit, fault: u32) -> Option<u32> {
+        let Transit {
+            from,
+            to,
+            slot,
+            ordinal,
+            ..
+        } = copy;
+        let original = self.net.in_flight.get(slot).clone();
+        let mut bytes = self
+            .cluster
+            .value(ValueRef::Message(original.body))
+            .encode();
+        let bits = 8 * bytes.len() as u64;
+        let key = self.net.keys.corrupt;
+        let draws = key.at(u64::from(from.0) | SECOND_DRAW, ordinal);
+        let bit = if bits == 0 {
+            0
+        } else {
+            draws.below(to.0, bits)
+        };
+        let byte = usize::try_from(bit / 8).ok();
+        if let Some(byte) = byte.and_then(|at| bytes.get_mut(at)) {
+            *byte ^= 1 << (bit % 8);
+        }
+        let Some(body) = self.cluster.decode_message(&bytes) else {
+            self.event_log.counters_mut().corrupted += 1;
+            let reason = DropReason::Corrupted(fault);
+            self.drop_copy_as(EventKind::Undecodable, to, slot, reason);
+            return None;
+        };
+        let offset = original.copy_index(to, &self.net.model.overlay);
+        let slot = self.net.in_flight.insert(Envelope {
+            body,
+            to: Group::One(to),
+            first_receiver_index: 0,
+            first_event: original.first_event + offset,
+            first_message: original.first_message + offset,
+            remaining: 0,
+            ..original
+        });
+        self.record_copy_event(EventKind::Corrupted, to, slot, fault, |msg, text| {
+            TraceEventKind::Corrupt {
+                msg,
+                to,
+                text,
+                fault,
+            }
+        });
+        Some(slot)
+    }
+
+    /// Returns the arrival time of a copy that left at `departure`.
+    pub(crate) fn arrival_time(
+        &mut self,
+        network: &NetworkModel,
+        model: &ChannelModel,
+        copy: Transit,
+        departure: SimTime,
+        [delay, extra_delay]: [SimDuration; 2],
+    ) -> SimTime {
+        let mut at = departure.after(delay);
+        if let Some(PartialSynchrony { gst, bound }) = network.partial_synchrony {
+            let bounded_from = self
+                .scheduler
+                .now()
+                .max(SimTime::from_nanos(gst.as_nanos()));
+            at = at.min(bounded_from.after(bound));
+        }
+        // The synchrony bound applies only to the network, not to the delay added by a Byzantine sender.
+        at = at.after(extra_delay);
+        if model.fifo {
+            at = self.net.channels.fifo_arrival(copy.from, copy.to, at);
+        }
+        at
+    }
+
+    /// Schedules the arrival of a copy, or emits it as a packet in real-time mode. Returns the number of locally
+    /// scheduled arrivals.
+    #[inline]
+    pub(crate) fn schedule_arrival(&mut self, to: NodeId, at: SimTime, slot: u32) -> u32 {
+        if self.real_time.is_some() {
+            self.emit_packet(to, at, slot);
+            return 0;
+        }
+        self.schedule_local_arrival(to, at, slot)
+    }
+
+    #[inline]
+    fn schedule_local_arrival(&mut self, to: NodeId, at: SimTime, slot: u32) -> u32 {
+        self.activity.set(Activity::Queue);
+        self.scheduler.push(at, to, ScheduledEvent::Message(slot));
+        self.activity.set(Activity::Network);
+        1
+    }
+
+    /// Records that the network duplicated a copy.
+    fn record_duplicate(&mut self, to: NodeId, slot: u32, fault: u32) {
+        self.event_log.counters_mut().duplicated += 1;
+        self.record_copy_event(EventKind::Duplicate, to, slot, fault, |msg, text| {
+            TraceEventKind::Duplicate {
+                msg,
+                to,
+                text,
+                fault,
+            }
+        });
+    }
+
+    /// Records that the copy for `to` was dropped in transit.
+    pub(crate) fn drop_copy(&mut self, to: NodeId, slot: u32, reason: DropReason) {
+        let counters = self.event_log.counters_mut();
+        let (counter, kind) = match reason {
+            DropReason::Lost(_) => (&mut counters.lost, EventKind::Lost),
+            DropReason::Corrupted(_) => (&mut counters.corrupted, EventKind::Corrupted),
+            DropReason::Overflow(_) => (&mut counters.overflowed, EventKind::Overflow),
+            DropReason::Partitioned(_) => (&mut counters.partitioned, EventKind::Partitioned),
+            DropReason::NotSent(_) => (&mut counters.omitted, EventKind::SendOmitted),
+            DropReason::ForgeryRejected(_) => {
+                (&mut counters.forgeries_rejected, EventKind::ForgeryRejected)
+            }
+            DropReason::SenderCrashed(_) => (&mut counters.from_crashed, EventKind::SenderCrashed),
+            DropReason::NoChannel => (&mut counters.no_channel, EventKind::NoChannel),
+            DropReason::NotReceived(_) | DropReason::Down(_) => {
+                unreachable!("receiver-side drops should be recorded by drop_at_receiver")
+            }
+        };
+        *counter += 1;
+        self.drop_copy_as(kind, to, slot, reason);
+    }
+
+    fn drop_copy_as(&mut self, kind: EventKind, to: NodeId, slot: u32, reason: DropReason) {
+        // A crash fires once, however many copies it discards.
+        let fault = reason
+            .fault()
+            .filter(|_| !matches!(reason, DropReason::SenderCrashed(_)));
+        let fault = fault.unwrap_or(u32::MAX);
+        self.record_copy_event(kind, to, slot, fault, |msg, text| TraceEventKind::Drop {
+            msg,
+            peer: to,
+            text,
+            reason,
+        });
+    }
+
+    /// Records an event that `fault` caused while the copy for `to` was in transit.
+    pub(crate) fn record_copy_event(
+        &mut self,
+        kind: EventKind,
+        to: NodeId,
+        slot: u32,
+        fault: u32,
+        make_kind: impl FnOnce(u64, StringId) -> TraceEventKind,
+    ) {
+        let message = self.net.in_flight.get(slot);
+        let offset = message.copy_index(to, &self.net.model.overlay);
+        let (node, cause) = (message.sender, message.first_event + offset);
+        let (msg, body) = (message.first_message + offset, message.body);
+        let event = self.event(kind, node, msg);
+        self.record_fault_effect(fault, event);
+        if matches!(kind, EventKind::SendOmitted) {
+            self.report_omission(node, event);
+        }
+        self.trace_event(event, cause, node, |text| {
+            make_kind(msg, text(ValueRef::Message(body)))
+        });
+    }
+}
+
+fn envelope_slot(copy: ScheduledEvent) -> u32 {
+    match copy {
+        ScheduledEvent::Message(slot) => slot,
+        _ => unreachable!("a run with an interleaving should have no compact unicasts"),
+    }
+}

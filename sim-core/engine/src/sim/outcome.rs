@@ -1,0 +1,379 @@
+//! The results of a run.
+
+use std::collections::BTreeMap;
+
+use kernel::id::NodeId;
+use kernel::port::Port;
+use kernel::property::{CheckResult, Disruptions, Measurement, Moment, Property, RunEnd};
+use kernel::time::{SimDuration, SimTime};
+use serde::{Deserialize, Serialize};
+
+use super::gauges::GaugeStats;
+use crate::trace::Trace;
+
+/// The reason that a run stopped.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub enum StopReason {
+    /// No messages, timers or other events were pending.
+    Quiescent,
+    /// The virtual time limit was reached.
+    Time,
+    /// The event limit was reached.
+    Events,
+    /// Messages in flight and node states exceeded the memory limit.
+    Memory,
+    /// The protocol panicked.
+    Panicked,
+}
+
+/// Counters of a run. A multicast counts as one message per receiver other than the sender.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Counters {
+    /// Messages sent to other nodes, excluding duplicates created by the network.
+    pub messages: u64,
+    /// Message counts by kind, with and without self-addressed messages.
+    pub kinds: KindCounts,
+    /// Messages sent, including those that a node sent to itself.
+    pub messages_with_self: u64,
+    /// Messages to other nodes that the protocol passed to its link layer. Excludes the link layer's retransmissions,
+    /// acknowledgments and forwarded messages.
+    pub sends: u64,
+    /// Total size of the messages sent to other nodes, in bytes of the canonical encoding.
+    pub bytes: u64,
+    /// Messages received from other nodes, including duplicates.
+    pub received: u64,
+    /// Messages dropped by random loss.
+    pub lost: u64,
+    /// Corrupted messages that failed the checksum or could not be decoded.
+    pub corrupted: u64,
+    /// Messages dropped because the channel's queue was full.
+    pub overflowed: u64,
+    /// Messages dropped by a partition.
+    pub partitioned: u64,
+    /// Messages buffered until a partition healed.
+    pub held: u64,
+    /// Messages dropped by send or receive omission faults.
+    pub omitted: u64,
+    /// Messages with a forged sender that an authenticated link rejected.
+    pub forgeries_rejected: u64,
+    /// Messages addressed to a node that is not a neighbor.
+    pub no_channel: u64,
+    /// Messages that arrived at a node that was down.
+    pub to_crashed: u64,
+    /// Messages that were still in a transmit queue when their sender crashed.
+    pub from_crashed: u64,
+    /// Duplicates created by the network.
+    pub duplicated: u64,
+    /// Frames transmitted. On a shared medium, a multicast is one frame. Otherwise each message is one frame.
+    pub frames: u64,
+    /// Writes to stable storage that became durable.
+    pub writes: u64,
+    /// Restarts after a crash.
+    pub recoveries: u64,
+    /// Workload requests delivered to running nodes.
+    pub requests: u64,
+    /// Workload requests skipped because the node was down.
+    pub requests_to_crashed: u64,
+    /// Indications emitted on the top-level port.
+    pub indications: u64,
+    /// Timers that fired.
+    pub timers: u64,
+    /// Longest causal chain of network messages that led to an indication. If all messages have the same delay, this
+    /// equals the number of *communication steps* in the textbooks.
+    pub depth: u32,
+    /// Peak number of pending events.
+    pub peak_pending: u64,
+}
+
+impl Counters {
+    /// Adds the counters of another engine instance of the same run.
+    pub fn add(&mut self, other: &Counters) {
+        self.combine(other, |current, other| current + other);
+        self.depth = self.depth.max(other.depth);
+        self.peak_pending = self.peak_pending.max(other.peak_pending);
+    }
+
+    /// Subtracts an earlier snapshot of the same counters. The maxima `depth` and `peak_pending` are unchanged.
+    pub fn subtract(&mut self, earlier: &Counters) {
+        self.combine(earlier, |current, earlier| current - earlier);
+    }
+
+    fn combine(&mut self, other: &Counters, op: fn(u64, u64) -> u64) {
+        let Counters {
+            messages,
+            kinds,
+            messages_with_self,
+            sends,
+            bytes,
+            received,
+            lost,
+            corrupted,
+            overflowed,
+            partitioned,
+            held,
+            omitted,
+            forgeries_rejected,
+            no_channel,
+            to_crashed,
+            from_crashed,
+            duplicated,
+            frames,
+            writes,
+            recoveries,
+            requests,
+            requests_to_crashed,
+            indications,
+            timers,
+            depth: _,
+            peak_pending: _,
+        } = other;
+        for (kind, copies) in kinds.iter() {
+            self.kinds.combine(kind, copies, op);
+        }
+        for (current, other) in [
+            (&mut self.messages, messages),
+            (&mut self.messages_with_self, messages_with_self),
+            (&mut self.sends, sends),
+            (&mut self.bytes, bytes),
+            (&mut self.received, received),
+            (&mut self.lost, lost),
+            (&mut self.corrupted, corrupted),
+            (&mut self.overflowed, overflowed),
+            (&mut self.partitioned, partitioned),
+            (&mut self.held, held),
+            (&mut self.omitted, omitted),
+            (&mut self.forgeries_rejected, forgeries_rejected),
+            (&mut self.no_channel, no_channel),
+            (&mut self.to_crashed, to_crashed),
+            (&mut self.from_crashed, from_crashed),
+            (&mut self.duplicated, duplicated),
+            (&mut self.frames, frames),
+            (&mut self.writes, writes),
+            (&mut self.recoveries, recoveries),
+            (&mut self.requests, requests),
+            (&mut self.requests_to_crashed, requests_to_crashed),
+            (&mut self.indications, indications),
+            (&mut self.timers, timers),
+        ] {
+            *current = op(*current, *other);
+        }
+    }
+}
+
+/// The number of messages of one kind.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct MessageCount {
+    /// Messages to other nodes.
+    pub to_others: u64,
+    /// All messages, including those that a node sent to itself.
+    pub with_self: u64,
+}
+
+impl MessageCount {
+    const fn add(&mut self, increment: MessageCount) {
+        self.to_others += increment.to_others;
+        self.with_self += increment.with_self;
+    }
+}
+
+/// Message counts by kind. See [`Digest::kind`](kernel::canonical::Digest::kind).
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct KindCounts {
+    /// The counts, sorted by kind name. Lookups use a linear search, because there are few kinds and comparing the name
+    /// pointers nearly always finds a match.
+    counts: Vec<(&'static str, MessageCount)>,
+}
+
+impl KindCounts {
+    /// Adds to the count of a kind. An empty kind is ignored.
+    #[inline]
+    pub fn add(&mut self, kind: &'static str, increment: MessageCount) {
+        match self
+            .counts
+            .iter_mut()
+            .find(|(name, _)| std::ptr::eq(*name, kind))
+        {
+            Some((_, count)) => count.add(increment),
+            None => self.add_by_name(kind, increment),
+        }
+    }
+
+    #[cold]
+    fn add_by_name(&mut self, kind: &'static str, increment: MessageCount) {
+        if kind.is_empty() {
+            return;
+        }
+        match self.counts.binary_search_by_key(&kind, |(name, _)| name) {
+            Ok(index) => self.counts[index].1.add(increment),
+            Err(index) => self.counts.insert(index, (kind, increment)),
+        }
+    }
+
+    fn combine(&mut self, kind: &'static str, other: MessageCount, op: fn(u64, u64) -> u64) {
+        self.add(kind, MessageCount::default());
+        if let Some((_, current)) = self.counts.iter_mut().find(|(name, _)| *name == kind) {
+            current.to_others = op(current.to_others, other.to_others);
+            current.with_self = op(current.with_self, other.with_self);
+        }
+    }
+
+    /// Returns the count of a kind, or zero if it never occurred.
+    #[must_use]
+    pub fn get(&self, kind: &str) -> MessageCount {
+        let entry = self.counts.iter().find(|(name, _)| *name == kind);
+        entry.map_or(MessageCount::default(), |(_, copies)| *copies)
+    }
+
+    /// Iterates over all kinds, sorted by name.
+    pub fn iter(&self) -> impl Iterator<Item = (&'static str, MessageCount)> + '_ {
+        self.counts.iter().copied()
+    }
+}
+
+/// Statistics on the effects of one fault.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct FaultCount {
+    /// Whether the fault's trigger occurred. A fault that has begun may still have no effect.
+    pub has_begun: bool,
+    /// Number of times that the fault had an effect.
+    pub fired: u64,
+    /// The first event in which the fault had an effect.
+    pub first: Option<Moment>,
+}
+
+/// Statistics on the occurrences of one mark.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct MarkCount {
+    /// Number of times that the mark was emitted.
+    pub count: u64,
+    /// The first occurrence.
+    pub first: Moment,
+    /// The node of the first occurrence.
+    pub node: NodeId,
+    /// The latest occurrence, and its node.
+    pub last: (Moment, NodeId),
+}
+
+/// The verdict on one property.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PropertyVerdict {
+    /// Result of the check.
+    pub result: CheckResult,
+    /// The event at which the property was violated, if the violation was detected during the run.
+    pub violated_at: Option<Moment>,
+    /// The time from the end of the last fault until the property's obligations were met, accurate to a microsecond.
+    /// Set only if the property held despite faults and an obligation was still pending when the fault ended.
+    pub recovery_time: Option<SimDuration>,
+}
+
+impl PropertyVerdict {
+    /// Returns a verdict that was reached at the end of the run, without a recovery time.
+    pub(super) const fn at_end(result: CheckResult) -> PropertyVerdict {
+        PropertyVerdict {
+            result,
+            violated_at: None,
+            recovery_time: None,
+        }
+    }
+
+    /// Computes the final verdict of a property that was not violated during the run.
+    pub fn from_property<P: Port>(property: &mut dyn Property<P>, end: &RunEnd) -> PropertyVerdict {
+        let result = property.finish(end);
+        let has_deadline = end.within > SimDuration::ZERO && end.within < SimDuration::MAX;
+        let was_disrupted = has_deadline && end.disruptions != Disruptions::new();
+        let held = was_disrupted && matches!(result, CheckResult::Held(_));
+        PropertyVerdict {
+            recovery_time: held.then(|| recovery_time(property, end)).flatten(),
+            result,
+            violated_at: None,
+        }
+    }
+}
+
+/// Returns the time that the property needed after the last repair. This is the smallest positive `within` for which
+/// the property holds, found by binary search. Returns `None` if the slowest obligation arose only after the repair.
+fn recovery_time<P: Port>(property: &dyn Property<P>, end: &RunEnd) -> Option<SimDuration> {
+    let holds = |within: u64, earlier: SimDuration| {
+        let within = SimDuration::from_micros(within);
+        let result = property.fork().finish(&RunEnd {
+            within,
+            disruptions: end.disruptions.clone().shortened_by(earlier),
+            ..end.clone()
+        });
+        matches!(result, CheckResult::Held(_))
+    };
+    let (mut low, mut high) = (0, end.within.as_nanos().div_ceil(1_000));
+    while low < high {
+        let middle = low.midpoint(high);
+        if holds(middle, SimDuration::ZERO) {
+            high = middle;
+        } else {
+            low = middle + 1;
+        }
+    }
+    // Pretend that the repair happened one microsecond earlier. If the property then fails with the same bound, the
+    // slowest obligation was waiting for the repair.
+    let is_due_to_repair = high > 0 && !holds(high, SimDuration::from_micros(1));
+    is_due_to_repair.then_some(SimDuration::from_micros(high))
+}
+
+/// The end of the last fault or unstable period.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct FaultRepair {
+    /// Time of the repair.
+    pub at: SimTime,
+    /// Number of the fault that ended, or `None` if the repair is the global stabilization time.
+    pub fault: Option<u32>,
+}
+
+/// Counters and metrics at one point during a run.
+#[derive(Clone, Debug)]
+pub struct MetricsSnapshot {
+    /// Time of the snapshot. All events up to this time have been processed.
+    pub at: SimTime,
+    /// Number of events so far.
+    pub events: u64,
+    /// Cumulative counters.
+    pub counters: Counters,
+    /// Number of message copies in flight.
+    pub in_flight: u64,
+    /// Gauge statistics since the previous snapshot.
+    pub gauges: Vec<(&'static str, GaugeStats)>,
+    /// Metrics collected at the top-level port.
+    pub measurements: Vec<Measurement>,
+    /// The marks emitted so far, by name.
+    pub marks: BTreeMap<&'static str, MarkCount>,
+}
+
+/// The results of a simulation run.
+#[derive(Clone, Debug)]
+pub struct SimOutcome {
+    /// Reason that the run stopped.
+    pub stop_reason: StopReason,
+    /// Virtual time of the last event. If the time limit stopped the run, this is the time limit.
+    pub end_time: SimTime,
+    /// Number of events, as numbered in the trace.
+    pub events: u64,
+    /// A 64-bit hash of all events.
+    pub fingerprint: u64,
+    /// Final counters.
+    pub counters: Counters,
+    /// Mark statistics, by name.
+    pub marks: BTreeMap<&'static str, MarkCount>,
+    /// Fault statistics, indexed by fault number.
+    pub faults: Vec<FaultCount>,
+    /// Verdicts on the properties, in the order in which they were added.
+    pub verdicts: Vec<PropertyVerdict>,
+    /// Number of message copies still in flight.
+    pub in_flight: u64,
+    /// Gauge statistics since the last [`MetricsSnapshot`].
+    pub gauges: Vec<(&'static str, GaugeStats)>,
+    /// The last repair, if any fault or unstable period ended.
+    pub last_repair: Option<FaultRepair>,
+    /// Nodes that crashed and did not recover, each with its crash event.
+    pub crashed_nodes: BTreeMap<NodeId, Moment>,
+    /// The last measured size of all node states and the overlay, in bytes.
+    pub state_bytes: u64,
+    /// The trace, if one was recorded.
+    pub trace: Option<Trace>,
+}

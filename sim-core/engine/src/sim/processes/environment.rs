@@ -1,0 +1,87 @@
+//! Exposes clock faults, brownouts, slow disks and Byzantine behaviors to a handler, and afterward determines which of
+//! these faults had an effect.
+
+use kernel::env::Adversary;
+use kernel::id::NodeId;
+use kernel::time::{SimDuration, SimTime};
+
+use crate::sim::engine::AnyEngine;
+use crate::sim::event_log::EventKind;
+use crate::sim::interpret::EventCause;
+use crate::trace::TraceEventKind;
+
+impl AnyEngine<'_> {
+    /// Sets up the environment with the node's local clocks, adversary state, brownout factor and disk latency.
+    #[cold]
+    pub(crate) fn expose_faults(&mut self, node: NodeId) {
+        let (now, key) = (self.scheduler.now(), self.processes.keys.adversary);
+        let ordinal = self.processes.writes.get(node);
+        let storage_key = self.processes.keys.storage;
+        let (env, state) = (&mut self.step.env, self.processes.fault_state(node));
+        env.monotonic = state.clock.monotonic(now);
+        env.now = state.clock.wall(now);
+        env.adversary = Adversary {
+            active: state.active_behaviors,
+            fired: 0,
+            key: Some(key),
+            choice_count: state.adversary_choices,
+        };
+        env.reads = Default::default();
+        env.slowdown_permille = state.brownouts.last().map(|(permille, _)| *permille);
+        if let Some((latency, _)) = state.disk.latency.last() {
+            let draws = storage_key.at(u64::from(node.0), u64::from(ordinal));
+            env.sync_latency = latency.sample(draws, 1);
+        }
+    }
+
+    /// Returns the expiry time of a timer that `node` arms now, taking the node's clock drift into account.
+    #[cold]
+    pub(crate) fn local_timer_deadline(
+        &mut self,
+        node: NodeId,
+        duration: SimDuration,
+        event: u64,
+    ) -> SimTime {
+        let clock = self.processes.fault_state(node).clock.clone();
+        let drifts = clock.drifts.iter();
+        drifts.for_each(|(_, fault)| self.record_fault_effect(fault, event));
+        clock.deadline_after(self.scheduler.now(), duration)
+    }
+
+    /// Records an effect for each fault that influenced the last handler call.
+    #[cold]
+    pub(crate) fn attribute_fault_effects(&mut self, node: NodeId, cause: EventCause) {
+        let env = &mut self.step.env;
+        let (reads, adversary) = (env.reads, std::mem::take(&mut env.adversary));
+        (env.slowdown_permille, env.sync_latency) = (None, SimDuration::ZERO);
+        let state = self.processes.fault_state(node);
+        state.adversary_choices = adversary.choice_count;
+        let mut fired = Vec::new();
+        if reads.wall > 0 {
+            fired.extend(&state.clock.skews);
+        }
+        if reads.wall + reads.monotonic > 0 {
+            fired.extend(state.clock.drifts.iter().map(|(_, fault)| fault));
+        }
+        if reads.durations > 0 {
+            fired.extend(state.brownouts.last().map(|(_, fault)| fault));
+        }
+        if reads.syncs > 0 {
+            fired.extend(state.disk.latency.last().map(|(_, fault)| fault));
+        }
+        let byzantine_faults: Vec<u32> = (0..)
+            .zip(&state.behaviors)
+            .filter(|(bit, _)| adversary.fired >> bit & 1 == 1)
+            .map(|(_, fault)| *fault)
+            .collect();
+        for fault in fired {
+            self.record_fault_effect(fault, cause.event);
+        }
+        for fault in byzantine_faults {
+            let event = self.event(EventKind::ByzantineAction, node, u64::from(fault));
+            self.trace_event(event, cause.event, node, |_| TraceEventKind::Fault(fault));
+            self.record_fault_effect(fault, event);
+            self.report_byzantine(node, event);
+        }
+    }
+}

@@ -1,0 +1,156 @@
+//! The node lifecycle: crashes, restarts, pauses, joins and leaves.
+
+use kernel::id::NodeId;
+use kernel::time::SimTime;
+
+use super::DownReason;
+use super::fault_state::NodeFlags;
+use crate::sim::cluster::{ErasedEvent, ErasedObservation};
+use crate::sim::engine::AnyEngine;
+use crate::sim::event_log::EventKind;
+use crate::sim::interpret::EventCause;
+use crate::sim::real_time::Output;
+use crate::trace::TraceEventKind;
+
+impl AnyEngine<'_> {
+    /// Crashes a node. Returns `false` if it was already down.
+    pub(crate) fn crash(&mut self, node: NodeId, fault: u32, cause: u64) -> bool {
+        if !self.processes.is_up(node) {
+            return false;
+        }
+        self.timers.disarm_all(node);
+        let event = self.event(EventKind::Crash, node, u64::from(fault));
+        self.record_fault_effect(fault, event);
+        let moment = self.moment(event);
+        self.processes
+            .mark_down(node, moment, fault, DownReason::Crashed);
+        self.trace_event(event, cause, node, |_| TraceEventKind::Crash(fault));
+        self.observe(event, ErasedObservation::Crashed(node));
+        self.emit_output(|| Output::Crashed(node, fault));
+        self.lose_writes(node, event);
+        self.clear_volatile_state(node, event);
+        self.discard_queues(node, fault);
+        true
+    }
+
+    /// Clears the gauges and the pending work of a node that has stopped, and checks the invariants.
+    fn clear_volatile_state(&mut self, node: NodeId, event: u64) {
+        let now = self.scheduler.now();
+        if let Some(gauges) = self.event_log.gauges() {
+            gauges.remove_node(node, now);
+        }
+        if self.inspects_handlers {
+            self.check_invariants(node, event);
+        }
+        self.discard_work(node);
+    }
+
+    /// Removes a node from the group. Its leave handler runs unless the node is busy.
+    pub(crate) fn leave(&mut self, node: NodeId, fault: u32, cause: u64) {
+        if !self.processes.is_up(node) {
+            return;
+        }
+        let event = self.event(EventKind::Absent, node, u64::from(fault));
+        self.record_fault_effect(fault, event);
+        self.trace_event(event, cause, node, |_| TraceEventKind::Absent(fault));
+        if !self.processes.has_any_flag(node, NodeFlags::BUSY) {
+            self.handle(node, ErasedEvent::Leave, EventCause { event, depth: 0 });
+        }
+        // The effects of the leave handler may have triggered a crash.
+        if !self.processes.is_up(node) {
+            return;
+        }
+        self.timers.disarm_all(node);
+        let moment = self.moment(event);
+        self.processes
+            .mark_down(node, moment, fault, DownReason::Left);
+        self.observe(event, ErasedObservation::Absent(node));
+        self.observe(event, ErasedObservation::Crashed(node));
+        self.clear_volatile_state(node, event);
+    }
+
+    /// Marks a node as absent at the start of the run. `fault` is the fault that later makes the node join.
+    pub(crate) fn start_absent(&mut self, node: NodeId, fault: u32) {
+        let event = self.event(EventKind::Absent, node, u64::from(fault));
+        self.trace_event(event, 0, node, |_| TraceEventKind::Absent(fault));
+        let moment = self.moment(event);
+        self.processes
+            .mark_down(node, moment, fault, DownReason::NotJoined);
+        self.observe(event, ErasedObservation::Absent(node));
+        self.observe(event, ErasedObservation::Crashed(node));
+    }
+
+    /// Adds a node to the group, unless it is already a member. The node boots with a new program and its previous
+    /// disk.
+    pub(crate) fn join(&mut self, node: NodeId, fault: u32, cause: u64) {
+        let Some(incarnation) = self.processes.join(node) else {
+            return;
+        };
+        if incarnation > 0 {
+            self.cluster.rebuild(node);
+            self.emit_output(|| Output::Restarted(node, incarnation));
+        }
+        self.faults.set_last_repair(self.scheduler.now(), fault);
+        let event = self.event(EventKind::Join, node, u64::from(incarnation));
+        self.record_fault_effect(fault, event);
+        self.trace_event(event, cause, node, |_| TraceEventKind::Join(fault));
+        self.observe(event, ErasedObservation::Recovered(node));
+        self.boot(node, EventCause { event, depth: 0 });
+    }
+
+    /// Restarts a node that was crashed by `fault`. The node boots with a new program and, unless `disk_lost` is set,
+    /// its previous disk.
+    pub(crate) fn recover(&mut self, node: NodeId, fault: u32, disk_lost: bool) {
+        let Some(incarnation) = self.processes.recover(node, fault) else {
+            return;
+        };
+        // Only the program is rebuilt. The node boots from its existing disk.
+        self.cluster.rebuild(node);
+        if disk_lost {
+            self.cluster.wipe_disk(node);
+            if let Some(state) = self.processes.get_fault_state_mut(node) {
+                state.disk.bytes_written = 0;
+            }
+            self.emit_output(|| Output::DiskLost(node));
+        }
+        self.emit_output(|| Output::Restarted(node, incarnation));
+        let cause = self.record_recovery(node, incarnation, fault);
+        self.boot(node, cause);
+    }
+
+    /// Records that a node has restarted, and returns the cause for its boot event.
+    pub(crate) fn record_recovery(
+        &mut self,
+        node: NodeId,
+        incarnation: u32,
+        fault: u32,
+    ) -> EventCause {
+        self.event_log.counters_mut().recoveries += 1;
+        self.faults.set_last_repair(self.scheduler.now(), fault);
+        let event = self.event(EventKind::Recover, node, u64::from(incarnation));
+        self.trace_event(event, 0, node, |_| TraceEventKind::Recover(fault));
+        self.observe(event, ErasedObservation::Recovered(node));
+        EventCause { event, depth: 0 }
+    }
+
+    /// Pauses a node until `end`. Returns `false` if the node is down.
+    pub(crate) fn pause(
+        &mut self,
+        node: NodeId,
+        fault: u32,
+        cause: u64,
+        end: Option<SimTime>,
+    ) -> bool {
+        if !self.processes.is_up(node) {
+            return false;
+        }
+        let event = self.register_fault_event(EventKind::Fault, node, fault, cause);
+        self.record_fault_effect(fault, event);
+        let until = end.map_or(u64::MAX, SimTime::as_nanos);
+        let state = self.processes.fault_state(node);
+        state.paused_until = state.paused_until.max(until);
+        // The scheduled end of the fault resumes the node.
+        self.processes.set_flag(node, NodeFlags::BUSY, true);
+        true
+    }
+}

@@ -1,0 +1,294 @@
+//! The engine's per-node state. A healthy node takes two bytes, and only faulty nodes need more.
+
+pub(crate) mod busy;
+mod clock;
+pub(crate) mod disk;
+mod environment;
+pub(crate) mod fault_state;
+mod lifecycle;
+
+use std::collections::BTreeMap;
+
+use kernel::id::NodeId;
+use kernel::property::Moment;
+use kernel::random::{DrawKey, Probability, Purpose};
+
+use crate::sim::faults::fault::NodeBitSet;
+use crate::sim::net::SECOND_DRAW;
+use crate::sim::real_time::BootState;
+use crate::sim::schedule::ScheduledEvent;
+use fault_state::{FaultState, NodeFlags, Omission};
+
+/// The status and fault state of all nodes.
+#[derive(Clone, Debug)]
+pub(crate) struct Processes {
+    /// Flags of each node. These two bytes are the only cost of a healthy node.
+    flags: Vec<NodeFlags>,
+    /// Number of previous boots of each node.
+    incarnations: LazyCounters,
+    /// Number of disk writes of each node across all incarnations. This is the ordinal for the draws of the next write.
+    writes: LazyCounters,
+    fault_state: BTreeMap<NodeId, FaultState>,
+    /// Nodes that are down.
+    down: BTreeMap<NodeId, DownState>,
+    /// Number of inputs that are queued or in progress at busy nodes.
+    pending_inputs: usize,
+    keys: NodeFaultKeys,
+    /// Nodes that process expired timers first after a pause.
+    timers_first: NodeBitSet,
+}
+
+/// The record of a node that is down.
+#[derive(Clone, Copy, Debug)]
+struct DownState {
+    since: Moment,
+    /// Number of the responsible fault.
+    fault: u32,
+    reason: DownReason,
+}
+
+/// The reason that a node is down.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum DownReason {
+    /// The node has crashed.
+    Crashed,
+    /// The node has left the group.
+    Left,
+    /// The node has not joined yet.
+    NotJoined,
+}
+
+/// Keys for the random draws of node faults.
+#[derive(Clone, Copy, Debug)]
+struct NodeFaultKeys {
+    omission: DrawKey,
+    adversary: DrawKey,
+    processing: DrawKey,
+    storage: DrawKey,
+}
+
+impl Processes {
+    /// Creates the state for `nodes` healthy nodes.
+    pub(crate) fn new(nodes: u32, seed: u64, timers_first: NodeBitSet) -> Processes {
+        let key = |purpose| DrawKey::new(seed, purpose);
+        Processes {
+            flags: vec![NodeFlags::default(); nodes as usize],
+            incarnations: LazyCounters::default(),
+            writes: LazyCounters::default(),
+            fault_state: BTreeMap::new(),
+            down: BTreeMap::new(),
+            pending_inputs: 0,
+            keys: NodeFaultKeys {
+                omission: key(Purpose::Omission),
+                adversary: key(Purpose::Adversary),
+                processing: key(Purpose::Processing),
+                storage: key(Purpose::Storage),
+            },
+            timers_first,
+        }
+    }
+
+    #[inline]
+    pub(crate) fn len(&self) -> usize {
+        self.flags.len()
+    }
+
+    /// Loads the flags for the given upcoming events into the CPU cache.
+    pub(crate) fn prefetch(&self, upcoming: &[(NodeId, ScheduledEvent)]) -> u32 {
+        let flags = |(node, _): &(NodeId, ScheduledEvent)| self.flags.get(node.index());
+        let checksum = upcoming.iter().filter_map(flags);
+        checksum.fold(0, |checksum, flags| checksum ^ u32::from(flags.bits()))
+    }
+
+    /// Returns whether the node has any of the given flags.
+    #[inline]
+    pub(crate) fn has_any_flag(&self, node: NodeId, mask: NodeFlags) -> bool {
+        self.flags[node.index()].intersects(mask)
+    }
+
+    #[inline]
+    pub(crate) fn is_up(&self, node: NodeId) -> bool {
+        !self.has_any_flag(node, NodeFlags::DOWN)
+    }
+
+    /// Sets or clears a flag.
+    pub(crate) fn set_flag(&mut self, node: NodeId, flag: NodeFlags, enabled: bool) {
+        let flags = &mut self.flags[node.index()];
+        *flags = if enabled {
+            flags.with(flag)
+        } else {
+            flags.without(flag)
+        };
+    }
+
+    /// Returns the number of inputs that are queued or in progress at busy nodes.
+    #[inline]
+    pub(crate) const fn pending_inputs(&self) -> usize {
+        self.pending_inputs
+    }
+
+    /// Returns the number of previous boots of a node.
+    pub(crate) fn incarnation(&self, node: NodeId) -> u32 {
+        self.incarnations.get(node)
+    }
+
+    /// Returns the fault state of a node, creating it if necessary.
+    pub(crate) fn fault_state(&mut self, node: NodeId) -> &mut FaultState {
+        self.fault_state.entry(node).or_default()
+    }
+
+    /// Returns the fault state of a node, if it has ever had a fault.
+    pub(crate) fn get_fault_state(&self, node: NodeId) -> Option<&FaultState> {
+        self.fault_state.get(&node)
+    }
+
+    /// Returns the mutable fault state of a node, if it has ever had a fault.
+    pub(crate) fn get_fault_state_mut(&mut self, node: NodeId) -> Option<&mut FaultState> {
+        self.fault_state.get_mut(&node)
+    }
+
+    /// Returns whether no node has ever had any fault state.
+    pub(crate) fn has_no_fault_state(&self) -> bool {
+        self.fault_state.is_empty()
+    }
+
+    /// Restores the incarnation and the write ordinal of a restarted node, so that it does not repeat earlier draws.
+    pub(crate) fn restore_counters(&mut self, boot_state: &BootState) {
+        let nodes = self.len();
+        *self.incarnations.get_mut(boot_state.node, nodes) = boot_state.incarnation;
+        *self.writes.get_mut(boot_state.node, nodes) = boot_state.first_draw_index();
+    }
+
+    /// Returns the ordinal of a node's next write and increments the counter.
+    pub(crate) fn next_write(&mut self, node: NodeId) -> u32 {
+        let writes = self.writes.get_mut(node, self.flags.len());
+        let ordinal = *writes;
+        *writes = writes.wrapping_add(1);
+        ordinal
+    }
+
+    pub(crate) fn mark_down(
+        &mut self,
+        node: NodeId,
+        since: Moment,
+        fault: u32,
+        reason: DownReason,
+    ) {
+        self.set_flag(node, NodeFlags::DOWN, true);
+        self.down.insert(
+            node,
+            DownState {
+                since,
+                fault,
+                reason,
+            },
+        );
+    }
+
+    /// Marks a node as up and returns its new incarnation number. Does nothing and returns `None` if the node is not
+    /// down because of the crash fault `fault`.
+    pub(crate) fn recover(&mut self, node: NodeId, fault: u32) -> Option<u32> {
+        let crashed_by_fault =
+            |down: &DownState| down.reason == DownReason::Crashed && down.fault == fault;
+        self.down
+            .get(&node)
+            .is_some_and(crashed_by_fault)
+            .then(|| self.mark_up(node))
+    }
+
+    /// Marks a node as up and returns its new incarnation number. Does nothing and returns `None` if the node is
+    /// already a member.
+    pub(crate) fn join(&mut self, node: NodeId) -> Option<u32> {
+        let is_absent = |down: &DownState| down.reason != DownReason::Crashed;
+        self.down
+            .get(&node)
+            .is_some_and(is_absent)
+            .then(|| self.mark_up(node))
+    }
+
+    /// Marks a node as up and returns its incarnation number, which increases unless this is the first boot.
+    fn mark_up(&mut self, node: NodeId) -> u32 {
+        let previous = self.down.remove(&node);
+        self.set_flag(node, NodeFlags::DOWN, false);
+        if previous.is_some_and(|down| down.reason == DownReason::NotJoined) {
+            return self.incarnation(node);
+        }
+        let incarnation = self.incarnations.get_mut(node, self.flags.len());
+        *incarnation += 1;
+        *incarnation
+    }
+
+    /// Returns the number of the fault that took a node down.
+    pub(crate) fn down_fault(&self, node: NodeId) -> Option<u32> {
+        self.down.get(&node).map(|down| down.fault)
+    }
+
+    /// Returns the nodes that are down because of a crash, each with its crash event.
+    pub(crate) fn crashed_nodes(&self) -> BTreeMap<NodeId, Moment> {
+        let crashed = |(_, down): &(&NodeId, &DownState)| down.reason == DownReason::Crashed;
+        let down = self.down.iter().filter(crashed);
+        down.map(|(node, down)| (*node, down.since)).collect()
+    }
+
+    /// Returns the number of the fault that makes `from` omit its send number `ordinal` to `to`, if there is such a
+    /// fault.
+    pub(crate) fn send_omission(&self, from: NodeId, to: NodeId, ordinal: u64) -> Option<u32> {
+        let draws = (u64::from(from.0), ordinal);
+        self.omission_fault(from, draws, to, |omission| omission.send)
+    }
+
+    /// Returns the number of the fault that makes `node` omit receiving send number `ordinal` of `sender`, if there is
+    /// such a fault.
+    pub(crate) fn receive_omission(
+        &self,
+        node: NodeId,
+        sender: NodeId,
+        ordinal: u32,
+    ) -> Option<u32> {
+        if sender == node {
+            return None;
+        }
+        let draws = (u64::from(sender.0) | SECOND_DRAW, u64::from(ordinal));
+        self.omission_fault(node, draws, node, |omission| omission.receive)
+    }
+
+    /// Returns the first of a node's omission faults that drops the copy. Each fault has its own probability and an
+    /// independent draw.
+    fn omission_fault(
+        &self,
+        node: NodeId,
+        (stream, ordinal): (u64, u64),
+        receiver: NodeId,
+        probability: impl Fn(&Omission) -> Probability,
+    ) -> Option<u32> {
+        if !self.has_any_flag(node, NodeFlags::OMITS) {
+            return None;
+        }
+        let omissions = &self.fault_state.get(&node)?.omissions;
+        let mut dropping_faults = (0..)
+            .zip(omissions.iter())
+            .filter(|(index, (omission, _))| {
+                let draws = self.keys.omission.at(stream | index << 40, ordinal);
+                draws.chance(receiver.0, probability(omission))
+            });
+        dropping_faults.next().map(|(_, (_, fault))| fault)
+    }
+}
+
+/// Per-node counters that are allocated on the first write, because they are zero in most runs.
+#[derive(Clone, Debug, Default)]
+struct LazyCounters(Vec<u32>);
+
+impl LazyCounters {
+    pub(crate) fn get(&self, node: NodeId) -> u32 {
+        self.0.get(node.index()).copied().unwrap_or(0)
+    }
+
+    /// Returns a mutable reference to a node's counter. `nodes` is the cluster size.
+    pub(crate) fn get_mut(&mut self, node: NodeId, nodes: usize) -> &mut u32 {
+        if self.0.is_empty() {
+            self.0 = vec![0; nodes];
+        }
+        &mut self.0[node.index()]
+    }
+}

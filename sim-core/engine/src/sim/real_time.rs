@@ -1,0 +1,467 @@
+//! Real-time mode, in which an engine *instance* runs some of the cluster's nodes and exchanges messages over a real
+//! network.
+//!
+//! The code that executes effects, injects faults and feeds the checkers is the same as in a simulation. There are
+//! three differences:
+//!
+//! * The driver supplies the time through [`AnyEngine::advance`].
+//! * A message that the network model does not drop is emitted as [`Output::Sent`] instead of being queued. An incoming
+//!   message ([`AnyEngine::receive`]) is delivered after the delay that the model assigned to it.
+//! * Disk writes are emitted as [`Output::Wrote`]. The driver must make each one durable before it releases any later
+//!   output.
+//!
+//! The outputs are a deterministic function of the setup, the instance configuration and the sequence of calls. A
+//! recording of the calls therefore replays a real run exactly.
+
+use std::collections::BTreeSet;
+use std::fmt;
+
+use kernel::id::NodeId;
+use kernel::time::{SimDuration, SimTime};
+use serde::{Deserialize, Serialize};
+
+use super::engine::AnyEngine;
+use super::faults::fault::{Fault, FaultDuration, Trigger};
+use super::interpret::EventCause;
+use super::outcome::{SimOutcome, StopReason};
+use super::processes::busy::PendingInput;
+use super::run::RunState;
+use super::setup::Setup;
+
+/// Maximum number of events per call of [`AnyEngine::advance`], so that the driver can poll its sockets in between.
+const MAX_EVENTS_PER_ADVANCE: usize = 4_096;
+
+/// A timer that is overdue by more than this threshold counts as missed, because the whole instance was stalled. A
+/// missed timer fires only after the messages that arrived during the stall.
+const MISSED_TIMER_THRESHOLD: SimDuration = SimDuration::from_millis(10);
+
+/// The configuration of an engine instance that runs a subset of the cluster in real time.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct InstanceConfig {
+    /// Nodes that run in this instance.
+    pub local_nodes: BTreeSet<NodeId>,
+    /// Start time on the scenario's clock. Local events scheduled before this time are skipped.
+    pub start_time: SimTime,
+    /// Seed for the protocol's random choices. Faults use the seed of the setup.
+    pub choice_seed: u64,
+    /// Offset of event and message numbers, which keeps them unique across instances and restarts.
+    pub number_offset: u64,
+    /// Numbers of the faults that were injected before this instance restarted. Event-triggered faults in this set are
+    /// not injected again. Time-triggered faults ignore this set: they are skipped if they ended before `start_time`.
+    pub injected_faults: BTreeSet<u32>,
+    /// Whether to disable the network model, so that only the real network delays and drops messages. Partitions still
+    /// apply.
+    pub disable_network_model: bool,
+}
+
+impl InstanceConfig {
+    /// Creates a configuration that runs all nodes from time zero.
+    #[must_use]
+    pub fn all_nodes(nodes: u32, choice_seed: u64) -> InstanceConfig {
+        InstanceConfig {
+            local_nodes: (0..nodes).map(NodeId).collect(),
+            start_time: SimTime::ZERO,
+            choice_seed,
+            number_offset: 0,
+            injected_faults: BTreeSet::new(),
+            disable_network_model: false,
+        }
+    }
+}
+
+/// The persistent state from which a node boots.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct BootState {
+    /// The node to boot.
+    pub node: NodeId,
+    /// Number of previous boots.
+    pub incarnation: u32,
+    /// The latest disk snapshot, or `None` if there is none.
+    pub snapshot: Option<Vec<u8>>,
+    /// Writes since the snapshot, in order.
+    pub writes: Vec<Vec<u8>>,
+}
+
+impl BootState {
+    /// Returns the index of this incarnation's first random draw.
+    pub(super) const fn first_draw_index(&self) -> u32 {
+        (self.incarnation % 1_024) << 20
+    }
+
+    /// Returns the state for the first boot of a node.
+    #[must_use]
+    pub const fn initial(node: NodeId) -> BootState {
+        BootState {
+            node,
+            incarnation: 0,
+            snapshot: None,
+            writes: Vec::new(),
+        }
+    }
+}
+
+/// One copy of a message in transit between engine instances.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Packet {
+    /// Claimed sender.
+    pub from: NodeId,
+    /// Destination node.
+    pub to: NodeId,
+    /// Message number.
+    pub number: u64,
+    /// Number of the send event.
+    pub event: u64,
+    /// Length of the causal chain of messages that led to this one.
+    pub depth: u32,
+    /// Send time on the sender's clock.
+    pub sent_at: SimTime,
+    /// Delay that the network model assigned to the message. The receiver waits this long before delivery, in addition
+    /// to the delay of the real network.
+    pub delay: SimDuration,
+    /// Encoded payload.
+    pub body: Vec<u8>,
+}
+
+/// An externally visible action of an engine instance. The driver must process outputs in order.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Output {
+    /// A node wrote to its disk. The write must be durable before any later output is released.
+    Wrote(NodeId, Vec<u8>),
+    /// A node lost its disk.
+    DiskLost(NodeId),
+    /// A node started a new incarnation. The incarnation number must be durable before any later output is released.
+    Restarted(NodeId, u32),
+    /// A packet is ready to be sent.
+    Sent(Packet),
+    /// A node emitted an indication on its top-level port.
+    Indicated(NodeId, Vec<u8>),
+    /// A node crashed because of the fault with the given number.
+    Crashed(NodeId, u32),
+    /// A crashed node is scheduled to restart.
+    RestartScheduled {
+        /// The crashed node.
+        node: NodeId,
+        /// Time of the restart.
+        at: SimTime,
+        /// Whether the node restarts with an empty disk.
+        disk_lost: bool,
+    },
+}
+
+/// The reason that the engine rejected an external input.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub enum InputError {
+    /// The destination node does not run in this instance.
+    NotLocal,
+    /// The claimed sender is not in the cluster.
+    UnknownSender,
+    /// The requested delay exceeds the maximum of the network model.
+    DelayTooLong,
+    /// The bytes are not a valid message, request or disk state for this protocol.
+    Malformed,
+}
+
+impl fmt::Display for InputError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            InputError::NotLocal => "the destination node does not run in this instance",
+            InputError::UnknownSender => "the sender is not in the cluster",
+            InputError::DelayTooLong => {
+                "the requested delay exceeds the maximum of the network model"
+            }
+            InputError::Malformed => "the data cannot be decoded by this protocol",
+        })
+    }
+}
+
+/// The engine state that exists only in real-time mode.
+#[derive(Clone)]
+pub(super) struct RealTimeState {
+    instance: InstanceConfig,
+    outputs: Vec<Output>,
+    /// Time up to which all events have been processed.
+    processed_until: SimTime,
+    /// The target time while the engine works through a backlog over several `advance` calls. This is
+    /// the `now` of the first such call. Missed timers are postponed until this time.
+    catch_up_time: Option<SimTime>,
+    /// Whether the workload has been stopped.
+    workload_stopped: bool,
+    /// The most recently encoded message, as (message number of its first copy, slot, encoding). All uncorrupted copies
+    /// of a multicast share the encoding.
+    encoding_cache: (u64, u32, Vec<u8>),
+}
+
+impl RealTimeState {
+    /// # Panics
+    /// Panics if the instance includes a node that is not in the cluster.
+    pub(super) fn new(setup: &mut Setup, instance: InstanceConfig) -> RealTimeState {
+        assert!(
+            instance.local_nodes.iter().all(|node| node.0 < setup.nodes),
+            "the instance includes a node that is not in the cluster"
+        );
+        if instance.disable_network_model {
+            setup.network = setup.network.clone().without_emulation();
+            setup.expiries = None;
+        }
+        RealTimeState {
+            processed_until: instance.start_time,
+            instance,
+            outputs: Vec::new(),
+            catch_up_time: None,
+            workload_stopped: false,
+            encoding_cache: (0, 0, Vec::new()),
+        }
+    }
+
+    /// Returns the seed for the protocol's random choices.
+    pub(super) const fn choice_seed(&self) -> u64 {
+        self.instance.choice_seed
+    }
+
+    /// Returns the offset of event numbers and the start time of the instance.
+    pub(super) const fn id_offset_and_start_time(&self) -> (u64, SimTime) {
+        (self.instance.number_offset, self.instance.start_time)
+    }
+
+    /// Returns the encoding of the message identified by `key`. Calls `encode` only once for all copies of a multicast.
+    pub(super) fn encode_cached(
+        &mut self,
+        key: (u64, u32),
+        encode: impl FnOnce(&mut Vec<u8>),
+    ) -> Vec<u8> {
+        let (number, slot, bytes) = &mut self.encoding_cache;
+        if (*number, *slot) != key {
+            (*number, *slot) = key;
+            encode(bytes);
+        }
+        bytes.clone()
+    }
+
+    pub(super) fn push_output(&mut self, output: Output) {
+        self.outputs.push(output);
+    }
+}
+
+impl AnyEngine<'_> {
+    /// Returns whether the timer with this `deadline` was missed and has not been postponed yet.
+    pub(super) fn is_missed_timer(&self, deadline: SimTime) -> bool {
+        let Some(real_time) = &self.real_time else {
+            return false;
+        };
+        let is_missed = |until| {
+            deadline > real_time.processed_until && deadline.after(MISSED_TIMER_THRESHOLD) < until
+        };
+        real_time.catch_up_time.is_some_and(is_missed)
+    }
+
+    /// Returns whether the workload has been stopped.
+    pub(super) fn is_workload_stopped(&self) -> bool {
+        self.real_time
+            .as_ref()
+            .is_some_and(|real_time| real_time.workload_stopped)
+    }
+
+    /// Returns the instance configuration, or `None` in a simulation, where all nodes are local.
+    pub(super) fn instance(&self) -> Option<&InstanceConfig> {
+        self.real_time.as_ref().map(|real_time| &real_time.instance)
+    }
+
+    pub(super) fn is_local(&self, node: NodeId) -> bool {
+        self.instance()
+            .is_none_or(|instance| instance.local_nodes.contains(&node))
+    }
+
+    /// Returns an error unless `node` is in the cluster and runs in this instance.
+    pub(super) fn ensure_local(&self, node: NodeId) -> Result<(), InputError> {
+        if node.index() < self.processes.len() && self.is_local(node) {
+            Ok(())
+        } else {
+            Err(InputError::NotLocal)
+        }
+    }
+
+    /// Returns the start time of this instance.
+    pub(super) fn start_time(&self) -> SimTime {
+        self.instance()
+            .map_or(SimTime::ZERO, |instance| instance.start_time)
+    }
+
+    /// Emits an output in real-time mode. Does nothing in a simulation.
+    pub(super) fn emit_output(&mut self, output: impl FnOnce() -> Output) {
+        if let Some(real_time) = &mut self.real_time {
+            real_time.push_output(output());
+        }
+    }
+
+    /// Returns whether a fault can still affect a node in this instance.
+    pub(super) fn affects_instance(&self, fault: &Fault) -> bool {
+        let Some(instance) = self.instance() else {
+            return true;
+        };
+        let start = match fault.trigger {
+            Trigger::Start => SimTime::ZERO,
+            Trigger::At(at) => SimTime::ZERO.after(at),
+            _ => instance.start_time,
+        };
+        let has_ended = start < instance.start_time
+            && match fault.duration {
+                _ if fault.action.traits().changes_node_status => true,
+                FaultDuration::Forever => false,
+                FaultDuration::Until(end) => SimTime::ZERO.after(end) <= instance.start_time,
+                FaultDuration::For(duration) | FaultDuration::Recurring(duration) => {
+                    start.after(duration) <= instance.start_time
+                }
+            };
+        let is_time_triggered = matches!(fault.trigger, Trigger::Start | Trigger::At(_));
+        let already_injected =
+            !is_time_triggered && instance.injected_faults.contains(&fault.number);
+        let target = fault.action.target();
+        !has_ended
+            && !already_injected
+            && target.is_none_or(|node| instance.local_nodes.contains(&node))
+    }
+}
+
+/// The protocol-independent interface for real-time drivers.
+impl AnyEngine<'_> {
+    /// Boots the local nodes from their persistent state.
+    ///
+    /// # Errors
+    /// Returns an error if a node is not local or its disk cannot be decoded. No node is booted in that case.
+    ///
+    /// # Panics
+    /// Panics if the instance has already been started.
+    pub fn start(&mut self, boot_states: &[BootState]) -> Result<(), InputError> {
+        assert!(
+            self.run_state == RunState::Ready,
+            "the instance has already been started"
+        );
+        self.run_state = RunState::Running;
+        for boot_state in boot_states {
+            self.ensure_local(boot_state.node)?;
+            if !self.cluster.restore(boot_state) {
+                return Err(InputError::Malformed);
+            }
+            self.processes.restore_counters(boot_state);
+        }
+        self.begin_initial_faults();
+        for boot_state in boot_states {
+            if self.processes.is_up(boot_state.node) {
+                let cause = if boot_state.incarnation == 0 {
+                    EventCause { event: 0, depth: 0 }
+                } else {
+                    self.record_recovery(boot_state.node, boot_state.incarnation, u32::MAX)
+                };
+                self.boot(boot_state.node, cause);
+            }
+        }
+        Ok(())
+    }
+
+    /// Processes a batch of the events that are due at `now`. Call this method again while [`AnyEngine::next_at`] is at
+    /// or before `now`. Returns the stop reason if the run has ended. Time is monotonic: if `now` is earlier than in a
+    /// previous call, the previous value is used.
+    ///
+    /// Events are processed in time order, with one exception. A timer that is more than 10 ms overdue was missed
+    /// because the instance was suspended or starved of CPU. Such a timer is postponed once, until after all messages
+    /// that are due by now. This avoids spurious timeouts for messages that have already arrived.
+    pub fn advance(&mut self, now: SimTime) -> Option<StopReason> {
+        let end = SimTime::ZERO.after(self.limits.max_time);
+        self.scheduler.advance(now.min(end));
+        let until = self.scheduler.now();
+        if let Some(real_time) = &mut self.real_time {
+            real_time.catch_up_time.get_or_insert(until);
+        }
+        for _ in 0..MAX_EVENTS_PER_ADVANCE {
+            if let Some(reason) = self.exceeded_limit() {
+                return Some(reason);
+            }
+            match self.scheduler.next_at() {
+                Some(at) if at <= until.as_nanos() => self.step(),
+                _ => {
+                    if let Some(real_time) = &mut self.real_time {
+                        (real_time.processed_until, real_time.catch_up_time) = (until, None);
+                    }
+                    return (now >= end).then_some(StopReason::Time);
+                }
+            }
+        }
+        None
+    }
+
+    /// Submits an encoded request to a node's top-level port.
+    ///
+    /// # Errors
+    /// Returns an error if the node is not local or is down, or if the request cannot be decoded.
+    pub fn submit_request(
+        &mut self,
+        now: SimTime,
+        node: NodeId,
+        request: &[u8],
+    ) -> Result<(), InputError> {
+        self.ensure_local(node)?;
+        if !self.processes.is_up(node) {
+            return Err(InputError::NotLocal);
+        }
+        let request = self.cluster.decode_request(request);
+        let (slot, hash) = request.ok_or(InputError::Malformed)?;
+        self.scheduler.advance(now);
+        if self.is_busy_or_slow(node) {
+            self.enqueue_or_process(node, PendingInput::Request(slot, hash));
+        } else {
+            self.deliver_request(node, slot, hash);
+        }
+        Ok(())
+    }
+
+    /// Stops the workload from issuing further requests.
+    pub fn stop_workload(&mut self) {
+        if let Some(real_time) = &mut self.real_time {
+            real_time.workload_stopped = true;
+        }
+    }
+
+    /// Returns the time of the next scheduled event.
+    pub fn next_at(&mut self) -> Option<SimTime> {
+        self.scheduler.next_at().map(SimTime::from_nanos)
+    }
+
+    /// Returns the time limit, and whether the run stops as soon as it is quiescent.
+    #[must_use]
+    pub const fn limits(&self) -> (SimTime, bool) {
+        (
+            SimTime::ZERO.after(self.limits.max_time),
+            self.limits.stop_when_quiescent,
+        )
+    }
+
+    /// Returns the buffer of pending outputs. The driver is responsible for draining it.
+    ///
+    /// # Panics
+    /// Panics if the engine is not in real-time mode.
+    pub fn outputs(&mut self) -> &mut Vec<Output> {
+        let real_time = self
+            .real_time
+            .as_mut()
+            .expect("the engine should be in real-time mode");
+        &mut real_time.outputs
+    }
+
+    /// Returns an encoded snapshot of a node's disk.
+    ///
+    /// # Panics
+    /// Panics if the node does not exist.
+    #[must_use]
+    pub fn disk(&self, node: NodeId) -> Vec<u8> {
+        self.cluster.disk(node)
+    }
+
+    /// Ends the run and returns its outcome. `idle_since` is the time at which the whole cluster became idle, or `None`
+    /// if the cluster is still active.
+    pub fn end(&mut self, stop_reason: StopReason, idle_since: Option<SimTime>) -> SimOutcome {
+        self.outcome(stop_reason, idle_since)
+    }
+}
+
+#[cfg(test)]
+mod tests;

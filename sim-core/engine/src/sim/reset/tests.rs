@@ -1,0 +1,246 @@
+//! Tests for pausing and resetting a run.
+
+use std::fmt;
+
+use kernel::prelude::*;
+use kernel::property::Quiescence;
+use kernel::random::Delay;
+use serde::{Deserialize, Serialize};
+
+use crate::sim::{
+    Action, DiskFault, Fault, FaultDuration, Interarrival, Job, NetworkPartition, Repeat, Setup,
+    Sim, SimOutcome, Trigger,
+};
+
+const NODES: u32 = 6;
+
+/// A protocol that exercises most effects. A node multicasts each request. The receivers persist a write, reply, and
+/// emit an indication after a delay.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+struct AllEffects {
+    received: u32,
+}
+
+/// The payload of requests, messages and indications.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+struct Payload(u32);
+
+impl fmt::Display for Payload {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "Word{{{}}}", self.0)
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+struct PayloadPort;
+
+impl Port for PayloadPort {
+    type Request = Payload;
+    type Indication = Payload;
+}
+
+/// The last persisted value.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+struct LastWrite(u32);
+
+impl Disk for LastWrite {
+    type Write = Payload;
+
+    fn apply(&mut self, Payload(payload): Payload) {
+        self.0 = payload;
+    }
+}
+
+impl Protocol for AllEffects {
+    type Offers = PayloadPort;
+    type Needs = Net<Payload>;
+    type Timer = u32;
+    type Disk = LastWrite;
+
+    fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
+        match event {
+            Event::Boot(boot) => self.received = boot.disk.0,
+            Event::Request(payload) => fx.send(Group::All, payload),
+            Event::Indication(Arrival {
+                from,
+                msg: Payload(n),
+            }) if n % 2 == 0 => {
+                self.received += 1;
+                fx.persist(Payload(self.received));
+                let wait = fx.pick("wait", 5);
+                fx.arm(n % 6, SimDuration::from_millis(wait.into()));
+                fx.send(from, Payload(n + 1));
+                fx.disarm(n % 6 + 2);
+            }
+            Event::Indication(_) => fx.mark("answered"),
+            Event::Timer(tag) => fx.indicate(Payload(tag)),
+        }
+    }
+}
+
+fn setup(seed: u64, faults: Vec<Fault>) -> Setup {
+    let mut setup = Setup::new(NODES, seed);
+    let (min, max) = (SimDuration::from_millis(1), SimDuration::from_millis(9));
+    let distribution = Delay::Uniform { min, max };
+    setup.network.default_channel.latency = distribution
+        .sampler()
+        .expect("the delay distribution should be valid");
+    setup.network.buffer_during_partition = true;
+    setup.fault_count = 1;
+    setup.faults = faults;
+    setup
+}
+
+/// Returns one fault of each kind that leaves work pending.
+fn faults() -> Vec<Fault> {
+    let ms = SimDuration::from_millis;
+    let fault = |at, action, duration_ms| Fault {
+        number: 0,
+        trigger: Trigger::At(ms(at)),
+        action,
+        duration: FaultDuration::For(ms(duration_ms)),
+    };
+    let slow = Delay::Fixed(ms(2))
+        .sampler()
+        .expect("the delay distribution should be valid");
+    let node = NodeId;
+    vec![
+        fault(
+            12,
+            Action::Crash {
+                node: node(1),
+                disk_lost: false,
+            },
+            20,
+        ),
+        fault(5, Action::Pause(node(2)), 15),
+        fault(
+            3,
+            Action::Disk {
+                node: node(3),
+                kind: DiskFault::Slow(slow.clone()),
+            },
+            40,
+        ),
+        fault(
+            8,
+            Action::Slow {
+                node: node(4),
+                processing: slow,
+            },
+            30,
+        ),
+        fault(
+            10,
+            Action::Partition {
+                partition: NetworkPartition::Isolated([node(5)].into_iter().collect()),
+                flap: Some((ms(3), ms(4))),
+            },
+            25,
+        ),
+        fault(
+            6,
+            Action::ClockDrift {
+                node: node(0),
+                ppm: 300_000,
+            },
+            50,
+        ),
+    ]
+}
+
+fn sim(setup: Setup) -> Sim<'static, AllEffects> {
+    let mut sim = Sim::new(setup, |_| AllEffects::default());
+    let distribution = Delay::Exponential {
+        mean: SimDuration::from_millis(4),
+        min: SimDuration::ZERO,
+        max: None,
+    };
+    let distribution = distribution
+        .sampler()
+        .expect("the delay distribution should be valid");
+    for interarrival in [
+        Interarrival::Period(SimDuration::from_millis(7)),
+        Interarrival::Random {
+            distribution,
+            stream: 1,
+        },
+    ] {
+        sim.add_job(Job {
+            at: SimDuration::ZERO,
+            repeat: Some(Repeat {
+                interarrival,
+                ramp: None,
+                until: SimDuration::from_millis(60),
+                count: 9,
+            }),
+            nodes: vec![NodeId(0), NodeId(3)],
+            request: Payload(0),
+            nth_request: |_, n| Payload(2 * u32::try_from(n).unwrap()),
+        });
+    }
+    sim.watch(Box::new(Quiescence::default()), SimDuration::from_secs(1));
+    sim
+}
+
+/// Formats a whole outcome for comparison.
+fn debug_text(outcome: &SimOutcome) -> String {
+    format!("{outcome:?}")
+}
+
+#[test]
+fn paused_run_matches_uninterrupted_run() {
+    for faults in [vec![], faults()] {
+        let expected = sim(setup(1, faults.clone())).run();
+        assert!(expected.counters.indications > 20, "{expected:?}");
+        // Skip the last events, because the final handlers produce several events in one step.
+        for event in (0..expected.events - 10).step_by(7) {
+            let mut first = sim(setup(1, faults.clone()));
+            assert!(first.run_to(event));
+            assert_eq!(
+                debug_text(&first.run()),
+                debug_text(&expected),
+                "stopped at {event}"
+            );
+        }
+    }
+}
+
+#[test]
+fn reset_engine_matches_new_engine() {
+    let mut reused = sim(setup(1, faults()));
+    reused.run_to(100);
+    for (seed, faults) in [(2, faults()), (3, vec![]), (1, faults())] {
+        reused.reset(setup(seed, faults.clone()));
+        let fresh = sim(setup(seed, faults)).run();
+        assert_eq!(debug_text(&reused.run()), debug_text(&fresh), "seed {seed}");
+    }
+}
+
+/// A quiescent run resumes when a job is added.
+#[test]
+fn quiescent_run_resumes_on_new_job() {
+    let mut sim = Sim::new(setup(1, vec![]), |_| AllEffects::default());
+    sim.request(SimDuration::ZERO, NodeId(0), Payload(2));
+    assert!(!sim.run_to(u64::MAX), "the run should finish");
+    // The first request is in the past, so it is skipped and only the later two are issued.
+    sim.add_job(Job {
+        at: SimDuration::ZERO,
+        repeat: Some(Repeat::periodic(
+            SimDuration::from_millis(100),
+            SimDuration::from_millis(250),
+        )),
+        nodes: vec![NodeId(1)],
+        request: Payload(2),
+        nth_request: |payload, _| *payload,
+    });
+    assert_eq!(sim.run().counters.requests, 3);
+}
+
+#[test]
+#[should_panic(expected = "the simulation has already finished")]
+fn running_twice_panics() {
+    let mut sim = sim(setup(1, vec![]));
+    sim.run();
+    sim.run();
+}

@@ -1,0 +1,305 @@
+//! The event loop. It processes events until the system is quiescent, a limit is reached or the caller's breakpoint is
+//! hit.
+
+use kernel::id::NodeId;
+use kernel::time::SimTime;
+
+use super::activity::Activity;
+use super::engine::{AnyEngine, node_id};
+use super::footprint::SizeEstimator;
+use super::interpret::EventCause;
+use super::outcome::{SimOutcome, StopReason};
+use super::schedule::ScheduledEvent;
+
+/// Bytes that a queue entry and a timer count toward the memory limit, as measured on a 64-bit machine.
+const BYTES_PER_ENTRY: u64 = 16;
+const BYTES_PER_TIMER: u64 = 32;
+/// Bytes that each of these items counts toward the memory limit: a backlog entry, a message held by a partition, a
+/// channel state and a job counter.
+const BYTES_PER_BACKLOG_ITEM: u64 = 32;
+
+/// Number of events before the first periodic measurement of the node and checker state sizes. The measurement is
+/// repeated whenever the event count has grown by 25%.
+pub(super) const FIRST_MEMORY_CHECK: u64 = 1 << 17;
+
+/// Number of nodes plus messages up to which a run is assumed to fit in the CPU cache. Larger runs use prefetching.
+const PREFETCH_THRESHOLD: usize = 10_000;
+
+/// Maximum number of events to prefetch.
+const MAX_PREFETCH: usize = 32;
+
+/// A point at which a run pauses. The run stops as soon as either bound is reached.
+#[derive(Clone, Copy, Debug)]
+struct Breakpoint {
+    /// Pause once the event with this number has been processed.
+    event: u64,
+    /// Pause before the first event after this time.
+    at: SimTime,
+}
+
+/// The lifecycle state of a run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum RunState {
+    /// No node has booted yet.
+    Ready,
+    /// Events are being processed.
+    Running,
+    /// The run has stopped. Holds the reason and, if the system is idle, the time at which it became idle.
+    Stopped(StopReason, Option<SimTime>),
+    /// The outcome has been returned.
+    Finished,
+}
+
+impl AnyEngine<'_> {
+    /// Runs until the system is quiescent or a limit is reached. Resumes the run if [`AnyEngine::run_to`] paused it.
+    ///
+    /// # Panics
+    /// Panics if the run has already returned its outcome, or if the protocol panics. In the latter case,
+    /// [`AnyEngine::outcome_after_panic`] returns the partial results.
+    pub fn run(&mut self) -> SimOutcome {
+        while self.run_to(u64::MAX) {}
+        let RunState::Stopped(stop_reason, idle_since) = self.run_state else {
+            unreachable!("the run should have stopped")
+        };
+        self.run_state = RunState::Finished;
+        self.outcome(stop_reason, idle_since)
+    }
+
+    /// Runs until the event with the given number has been processed. The run can overshoot slightly, because an event
+    /// and all effects of its handler are processed atomically. Returns `false` if the run stops first.
+    ///
+    /// # Panics
+    /// Panics in the same cases as [`AnyEngine::run`].
+    pub fn run_to(&mut self, event: u64) -> bool {
+        let at = SimTime::from_nanos(u64::MAX);
+        self.run_to_breakpoint(Breakpoint { event, at })
+    }
+
+    /// Processes all events up to and including time `at`. Returns `false` if the run stops first.
+    ///
+    /// # Panics
+    /// Panics in the same cases as [`AnyEngine::run`].
+    pub fn run_until(&mut self, at: SimTime) -> bool {
+        let event = u64::MAX;
+        self.run_to_breakpoint(Breakpoint { event, at })
+    }
+
+    fn run_to_breakpoint(&mut self, breakpoint: Breakpoint) -> bool {
+        // Mark the run as finished for now, so that it cannot be resumed if a handler panics.
+        match std::mem::replace(&mut self.run_state, RunState::Finished) {
+            RunState::Ready => self.boot_all(),
+            RunState::Running => (),
+            stopped @ RunState::Stopped(..) => {
+                self.run_state = stopped;
+                return false;
+            }
+            RunState::Finished => panic!("the simulation has already finished"),
+        }
+        if let Some(event) = self
+            .interleaving_start()
+            .filter(|event| *event <= breakpoint.event)
+        {
+            if self.event_log.last_event() < event {
+                self.event_loop(Breakpoint {
+                    event,
+                    ..breakpoint
+                });
+            }
+            if self.event_log.last_event() >= event && self.state_bytes <= self.limits.max_memory {
+                self.start_interleaving();
+            }
+        }
+        self.run_state = match self.event_loop(breakpoint) {
+            Some((stop_reason, idle_since)) => RunState::Stopped(stop_reason, idle_since),
+            None => RunState::Running,
+        };
+        self.run_state == RunState::Running
+    }
+
+    /// Returns the event after which an interleaving will start.
+    fn interleaving_start(&self) -> Option<u64> {
+        self.interleaving.as_ref()?.start_event()
+    }
+
+    /// Boots all nodes that are up. Stops early if their states exceed the memory limit.
+    fn boot_all(&mut self) {
+        self.activity.set(Activity::Engine);
+        let nodes = self.processes.len();
+        self.measure_state_size(self.cluster.built_count());
+        let exceeds_memory =
+            self.cluster.built_count() < nodes || self.state_bytes > self.limits.max_memory;
+        if exceeds_memory || self.interleaving_start() == Some(0) {
+            return;
+        }
+        self.begin_initial_faults();
+        let (mut estimator, overlay) = (
+            SizeEstimator::default(),
+            self.step.env.overlay.memory_bytes(),
+        );
+        for index in 0..nodes {
+            let node = node_id(index);
+            if self.processes.is_up(node) {
+                self.boot(node, EventCause { event: 0, depth: 0 });
+            }
+            let is_sampled = estimator.sample(index, || self.cluster.state_bytes(node));
+            if is_sampled
+                && overlay.saturating_add(estimator.estimate(index + 1)) > self.limits.max_memory
+            {
+                break;
+            }
+        }
+        self.state_bytes = overlay.saturating_add(estimator.estimate(nodes));
+    }
+
+    /// Processes events until the run stops or pauses. Returns `None` on a pause. Otherwise returns the stop reason
+    /// and, if the system is idle, the time at which it became idle.
+    fn event_loop(&mut self, breakpoint: Breakpoint) -> Option<(StopReason, Option<SimTime>)> {
+        let end = SimTime::from_nanos(self.limits.max_time.as_nanos());
+        let last_time = end.min(breakpoint.at).as_nanos();
+        if self.state_bytes > self.limits.max_memory {
+            return Some((StopReason::Memory, None));
+        }
+        let max_event = breakpoint.event.min(self.limits.max_events);
+        let mut next_check = max_event.min(self.next_memory_check);
+        loop {
+            if self.is_quiescent() {
+                if !self.limits.stop_when_quiescent && last_time < end.as_nanos() {
+                    return None;
+                }
+                self.check_slot_leaks();
+                let idle_since = Some(
+                    self.idle_period
+                        .since(self.scheduler.now(), self.event_log.last_event()),
+                );
+                if self.limits.stop_when_quiescent {
+                    return Some((StopReason::Quiescent, idle_since));
+                }
+                self.scheduler.advance(end);
+                return Some((StopReason::Time, idle_since));
+            }
+            if self.event_log.last_event() >= next_check {
+                if let Some(reason) = self.exceeded_limit() {
+                    return Some((reason, None));
+                }
+                if self.event_log.last_event() < self.next_memory_check {
+                    return None;
+                }
+                self.next_memory_check =
+                    self.event_log.last_event() + self.event_log.last_event() / 4;
+                self.measure_state_size(self.processes.len());
+                self.state_bytes = self
+                    .state_bytes
+                    .saturating_add(self.cluster.checker_bytes());
+                next_check = max_event.min(self.next_memory_check);
+                continue;
+            }
+            if self.exceeds_memory_limit() {
+                return Some((StopReason::Memory, None));
+            }
+            self.activity.set(Activity::Queue);
+            if self.processes.len() + self.net.slots() > PREFETCH_THRESHOLD {
+                self.prefetch();
+            }
+            match self.scheduler.next_at() {
+                Some(at) if at <= last_time => self.step(),
+                Some(_) if last_time < end.as_nanos() => return None,
+                _ => {
+                    self.scheduler.advance(end);
+                    return Some((StopReason::Time, None));
+                }
+            }
+        }
+    }
+
+    /// Estimates the total size of the node states from the first `built_count` nodes.
+    fn measure_state_size(&mut self, built_count: usize) {
+        let mut estimator = SizeEstimator::default();
+        for index in 0..built_count {
+            estimator.sample(index, || self.cluster.state_bytes(node_id(index)));
+        }
+        let overlay = self.step.env.overlay.memory_bytes();
+        self.state_bytes = overlay.saturating_add(estimator.estimate(self.processes.len()));
+    }
+
+    /// Loads the data of the upcoming events into the CPU cache. A large cluster causes many cache misses, but the CPU
+    /// can overlap independent loads.
+    #[inline]
+    fn prefetch(&mut self) {
+        let mut next = [(NodeId(0), ScheduledEvent::Resume); MAX_PREFETCH];
+        let mut count = 0;
+        for (next, upcoming) in next.iter_mut().zip(self.scheduler.upcoming()) {
+            *next = upcoming;
+            count += 1;
+        }
+        if count > 0 {
+            // One short loop per table lets the CPU issue the loads in parallel.
+            let next = &next[..count];
+            let checksum = self.net.prefetch(next) ^ self.processes.prefetch(next);
+            // Keep the compiler from removing the loads as dead code.
+            std::hint::black_box(checksum ^ self.cluster.prefetch(next));
+        }
+    }
+
+    /// Returns the stop reason if the event limit or the memory limit has been reached.
+    #[inline]
+    pub(super) fn exceeded_limit(&self) -> Option<StopReason> {
+        if self.event_log.last_event() >= self.limits.max_events {
+            return Some(StopReason::Events);
+        }
+        self.exceeds_memory_limit().then_some(StopReason::Memory)
+    }
+
+    /// Returns whether the estimated memory usage exceeds the limit.
+    #[inline]
+    fn exceeds_memory_limit(&self) -> bool {
+        self.pending_bytes().saturating_add(self.state_bytes) > self.limits.max_memory
+    }
+
+    /// Checks in debug builds that a quiescent run has leaked no slots. Every path that drops an effect or a message
+    /// must free its slot. Only faulty disks and partitions may retain values indefinitely.
+    fn check_slot_leaks(&self) {
+        if cfg!(debug_assertions) && self.net.held() == 0 && self.processes.has_no_fault_state() {
+            let (occupied, stopped) = (self.cluster.occupied_slots(), self.timers.tombstones());
+            assert!(
+                occupied == stopped,
+                "leaked slots: {occupied} are occupied, but there are {stopped} canceled timers"
+            );
+        }
+    }
+
+    /// Returns whether no messages, timers or other events are pending. A flapping partition prevents quiescence only
+    /// if messages are waiting for it to heal.
+    #[inline]
+    #[must_use]
+    pub fn is_quiescent(&self) -> bool {
+        let ignorable_entries = self.timers.tombstones() + self.faults.scheduled_flaps();
+        self.scheduler.pending() == ignorable_entries
+            && self.processes.pending_inputs() == 0
+            && (self.net.held() == 0 || self.faults.scheduled_flaps() == 0)
+    }
+
+    /// Returns the bytes that messages in flight, timers and other pending events count toward the memory limit.
+    /// Deferred multicast copies count as if they were queued, because the limit is independent of actual memory use.
+    /// See [`Limits::max_memory`](super::setup::Limits::max_memory).
+    #[inline]
+    #[must_use]
+    pub fn pending_bytes(&self) -> u64 {
+        // Each count is bounded by the available memory, so the sum cannot overflow. The sum is computed for every
+        // event, and overflow checks would double its cost.
+        let entries = self.scheduler.pending() as u64;
+        let other_items = [
+            self.processes.pending_inputs(),
+            self.net.held(),
+            self.net.channels(),
+            self.workload.counter_count(),
+        ]
+        .iter()
+        .fold(0, |sum: u64, &count| sum.wrapping_add(count as u64));
+        let timers = self.timers.slots() as u64;
+        entries
+            .wrapping_mul(BYTES_PER_ENTRY)
+            .wrapping_add(other_items.wrapping_mul(BYTES_PER_BACKLOG_ITEM))
+            .wrapping_add(timers.wrapping_mul(BYTES_PER_TIMER))
+            .wrapping_add(self.net.bytes())
+    }
+}

@@ -1,0 +1,207 @@
+//! The virtual clock and the future event list.
+
+mod deferred;
+pub(crate) mod queue;
+
+use std::rc::Rc;
+
+use kernel::id::NodeId;
+use kernel::time::SimTime;
+
+use crate::sim::net::model::NetworkModel;
+use deferred::DeferredEvents;
+use queue::{EventQueue, QueueEntry};
+
+/// A scheduled event, given by its kind and a slot or index.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ScheduledEvent {
+    /// A message copy arrives.
+    Message(u32),
+    /// A unicast that is stored in compact form arrives.
+    Unicast(u32),
+    /// A timer fires.
+    Timer(u32),
+    /// A workload job issues a request.
+    Job(u32),
+    /// A fault begins, ends or flaps.
+    Fault(u32),
+    /// A busy node checks whether its current work is complete.
+    Resume,
+    /// The next step of an interleaving is due.
+    Step,
+    /// A message copy for the given node leaves the transmit queue.
+    Departure(u32),
+}
+
+/// Number of bits of a handle that hold the slot.
+const SLOT_BITS: u32 = 29;
+
+impl ScheduledEvent {
+    /// Packs the event into a 32-bit handle.
+    #[inline]
+    pub(crate) fn to_handle(self) -> u32 {
+        let (kind, slot) = match self {
+            ScheduledEvent::Message(slot) => (0, slot),
+            ScheduledEvent::Unicast(slot) => (1, slot),
+            ScheduledEvent::Timer(slot) => (2, slot),
+            ScheduledEvent::Job(slot) => (3, slot),
+            ScheduledEvent::Fault(slot) => (4, slot),
+            ScheduledEvent::Resume => (5, 0),
+            ScheduledEvent::Step => (6, 0),
+            ScheduledEvent::Departure(to) => (7, to),
+        };
+        assert!(
+            slot < 1 << SLOT_BITS,
+            "too many pending messages, timers or jobs (the limit is 2^29)"
+        );
+        kind << SLOT_BITS | slot
+    }
+
+    #[inline]
+    pub(crate) const fn from_handle(handle: u32) -> ScheduledEvent {
+        let slot = handle & ((1 << SLOT_BITS) - 1);
+        match handle >> SLOT_BITS {
+            0 => ScheduledEvent::Message(slot),
+            1 => ScheduledEvent::Unicast(slot),
+            2 => ScheduledEvent::Timer(slot),
+            3 => ScheduledEvent::Job(slot),
+            4 => ScheduledEvent::Fault(slot),
+            5 => ScheduledEvent::Resume,
+            6 => ScheduledEvent::Step,
+            _ => ScheduledEvent::Departure(slot),
+        }
+    }
+}
+
+/// The virtual clock and the future event list. Events are ordered by time, and simultaneous events by the order in
+/// which they were scheduled.
+#[derive(Clone)]
+pub(crate) struct Scheduler {
+    now: SimTime,
+    /// Number of scheduled events, including deferred copies.
+    pending: usize,
+    queue: EventQueue,
+    /// Copies of large multicasts that are not in the queue yet.
+    deferred: DeferredEvents,
+    /// The network model, needed to compute the delays of deferred copies.
+    network: Rc<NetworkModel>,
+}
+
+impl Scheduler {
+    pub(crate) fn new(network: Rc<NetworkModel>, now: SimTime) -> Scheduler {
+        Scheduler {
+            now,
+            pending: 0,
+            queue: EventQueue::new(),
+            deferred: DeferredEvents::new(),
+            network,
+        }
+    }
+
+    /// Removes all events and resets the clock to zero.
+    pub(crate) fn reset(&mut self, network: Rc<NetworkModel>) {
+        self.queue.clear();
+        (self.now, self.pending) = (SimTime::ZERO, 0);
+        self.deferred = DeferredEvents::new();
+        self.network = network;
+    }
+
+    /// Returns the current virtual time.
+    #[inline]
+    pub(crate) const fn now(&self) -> SimTime {
+        self.now
+    }
+
+    /// Advances the clock to `at`. The clock never moves backward.
+    #[inline]
+    pub(crate) fn advance(&mut self, at: SimTime) {
+        self.now = self.now.max(at);
+    }
+
+    /// Schedules an event at a node.
+    #[inline(always)]
+    pub(crate) fn push(&mut self, at: SimTime, node: NodeId, event: ScheduledEvent) {
+        self.pending += 1;
+        self.push_entry(QueueEntry {
+            at: at.as_nanos(),
+            node: node.0,
+            handle: event.to_handle(),
+        });
+    }
+
+    #[inline]
+    fn push_entry(&mut self, entry: QueueEntry) {
+        if self.deferred.is_after_window(entry.at) {
+            self.defer(entry);
+        } else {
+            self.queue.push(entry);
+        }
+    }
+
+    /// Returns the time of the next event in nanoseconds. Starts the next window of deferred copies if the current one
+    /// is exhausted.
+    #[inline]
+    pub(crate) fn next_at(&mut self) -> Option<u64> {
+        loop {
+            let at = self.queue.next_at();
+            if self.deferred.is_idle() || at.is_some_and(|at| !self.deferred.is_after_window(at)) {
+                return at;
+            }
+            self.next_window();
+        }
+    }
+
+    /// Removes the next event and returns it with its time and node.
+    #[inline]
+    pub(crate) fn pop(&mut self) -> Option<(SimTime, NodeId, ScheduledEvent)> {
+        let QueueEntry { at, node, handle } = self.queue.pop()?;
+        self.pending -= 1;
+        Some((
+            SimTime::from_nanos(at),
+            NodeId(node),
+            ScheduledEvent::from_handle(handle),
+        ))
+    }
+
+    /// Returns the next batch of events for prefetching. Each batch is returned only once, when the queue sorts it.
+    /// Other calls return no events.
+    #[inline]
+    pub(crate) fn upcoming(&mut self) -> impl Iterator<Item = (NodeId, ScheduledEvent)> {
+        let entries = self.queue.refill_if_empty();
+        entries.map(|entry| {
+            (
+                NodeId(entry.node),
+                ScheduledEvent::from_handle(entry.handle),
+            )
+        })
+    }
+
+    /// Returns the number of scheduled events, including deferred copies.
+    #[inline]
+    pub(crate) const fn pending(&self) -> usize {
+        self.pending
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn handle_round_trips() {
+        let last = (1 << SLOT_BITS) - 1;
+        for slot in [0, 77, last] {
+            for event in [
+                ScheduledEvent::Message(slot),
+                ScheduledEvent::Unicast(slot),
+                ScheduledEvent::Timer(slot),
+                ScheduledEvent::Job(slot),
+                ScheduledEvent::Fault(slot),
+                ScheduledEvent::Resume,
+                ScheduledEvent::Step,
+            ] {
+                assert_eq!(ScheduledEvent::from_handle(event.to_handle()), event);
+            }
+        }
+    }
+}

@@ -1,0 +1,150 @@
+//! Configuration of a simulation: network, faults, limits and workload.
+
+use kernel::id::NodeId;
+use kernel::random::Sampler;
+use kernel::time::SimDuration;
+
+use super::expiries::ScriptedTimers;
+use super::faults::fault::{Fault, NodeBitSet};
+use super::interleaving::Interleaving;
+use super::net::model::NetworkModel;
+use super::ramp::Ramp;
+
+/// The configuration of a run, apart from the protocol and the workload.
+#[derive(Clone, Debug)]
+pub struct Setup {
+    /// Number of nodes. Must be at least 1.
+    pub nodes: u32,
+    /// Seed for all random draws.
+    pub seed: u64,
+    /// The network model.
+    pub network: NetworkModel,
+    /// Faults to inject. Simultaneous faults are injected in list order.
+    pub faults: Vec<Fault>,
+    /// Number of fault counters, including the counters for network faults. Every number in `faults` must be less than
+    /// this count.
+    pub fault_count: u32,
+    /// Stop conditions.
+    pub limits: Limits,
+    /// Nodes that handle expired timers first when they resume after a pause, like a runtime with a dedicated timer
+    /// thread. All other nodes process their backlog in FIFO order.
+    pub timers_first: NodeBitSet,
+    /// The scripted times at which timers may fire, or `None` if timers fire at their deadlines.
+    pub expiries: Option<ScriptedTimers>,
+    /// The steps that determine a part of the run, if any.
+    pub interleaving: Option<Interleaving>,
+}
+
+impl Setup {
+    /// Creates a setup with `nodes` nodes, a lossless network with a latency of 1 ms, no faults and the default limits.
+    ///
+    /// # Panics
+    /// Panics if `nodes` is 0.
+    #[must_use]
+    pub fn new(nodes: u32, seed: u64) -> Setup {
+        assert!(nodes > 0, "a cluster must have at least one node");
+        Setup {
+            nodes,
+            seed,
+            network: NetworkModel::new(nodes),
+            faults: Vec::new(),
+            fault_count: 0,
+            limits: Limits::default(),
+            timers_first: NodeBitSet::default(),
+            expiries: None,
+            interleaving: None,
+        }
+    }
+}
+
+/// Stop conditions of a run. A run that reaches a limit before it is quiescent may be inconclusive.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Limits {
+    /// Maximum virtual time.
+    pub max_time: SimDuration,
+    /// Whether to stop as soon as no messages, timers or other events are pending. If `false`, the run continues until
+    /// `max_time`.
+    pub stop_when_quiescent: bool,
+    /// Maximum number of events, as numbered in the trace.
+    pub max_events: u64,
+    /// Maximum estimated memory usage in bytes. The estimate covers messages in flight, timers, node and checker state,
+    /// and the overlay. It is the same on every machine and differs from the memory that is actually allocated. In
+    /// real-time mode, node and checker state is not counted.
+    pub max_memory: u64,
+}
+
+impl Default for Limits {
+    fn default() -> Limits {
+        Limits {
+            max_time: SimDuration::from_secs(60),
+            stop_when_quiescent: true,
+            max_events: 10_000_000,
+            max_memory: 4 << 30,
+        }
+    }
+}
+
+/// A one-time or recurring request that the workload issues to a set of nodes.
+#[derive(Clone, Debug)]
+pub struct Job<R> {
+    /// Time of the first request. With random interarrival times, this is the start of the first interval.
+    pub at: SimDuration,
+    /// Repetition schedule, or `None` for a one-time request.
+    pub repeat: Option<Repeat>,
+    /// Nodes that receive the request, in order.
+    pub nodes: Vec<NodeId>,
+    /// The first request.
+    pub request: R,
+    /// Derives the n-th repetition from the first request. The textbook algorithms assume unique messages, so
+    /// repetitions are numbered.
+    pub nth_request: fn(&R, u64) -> R,
+}
+
+/// The repetition schedule of a job.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Repeat {
+    /// Time between two requests.
+    pub interarrival: Interarrival,
+    /// Optional linear change of the request rate.
+    pub ramp: Option<Ramp>,
+    /// End time (exclusive).
+    pub until: SimDuration,
+    /// Maximum number of requests per node, including the first.
+    pub count: u64,
+}
+
+/// The interarrival time of a job's requests at one node.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Interarrival {
+    /// A fixed period, which must be greater than zero. The first request is issued at the start time of the job.
+    Period(SimDuration),
+    /// Random intervals, sampled independently for each node and request. An interval also precedes the first request.
+    /// With exponential intervals, the arrivals form a Poisson process, both per node and in total.
+    Random {
+        /// Distribution of the intervals. Must not be constant zero.
+        distribution: Sampler,
+        /// ID of the random stream, which makes this job's draws independent of other jobs.
+        stream: u64,
+    },
+}
+
+impl Repeat {
+    /// Creates a schedule that repeats with a fixed period and ends before `until`.
+    #[must_use]
+    pub const fn periodic(every: SimDuration, until: SimDuration) -> Repeat {
+        Repeat {
+            interarrival: Interarrival::Period(every),
+            ramp: None,
+            until,
+            count: u64::MAX,
+        }
+    }
+
+    /// Returns whether the interval between two requests can be greater than zero.
+    pub(super) fn has_nonzero_interval(&self) -> bool {
+        match &self.interarrival {
+            Interarrival::Period(period) => *period > SimDuration::ZERO,
+            Interarrival::Random { distribution, .. } => distribution.max() > SimDuration::ZERO,
+        }
+    }
+}

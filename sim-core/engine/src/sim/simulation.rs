@@ -1,0 +1,159 @@
+//! The typed front end of the engine, used by protocol authors, tests and drivers.
+
+use std::ops::{Deref, DerefMut};
+use std::rc::Rc;
+
+use kernel::id::NodeId;
+use kernel::port::Req;
+use kernel::property::Property;
+use kernel::protocol::Node;
+use kernel::time::SimDuration;
+
+use super::engine::{AnyEngine, Engine};
+use super::real_time::{InstanceConfig, RealTimeState};
+use super::setup::{Job, Repeat, Setup};
+use super::typed_cluster::{JobRequest, TypedCluster};
+use super::workload::JobSchedule;
+
+/// A simulated cluster in which every node runs the program `P`.
+///
+/// The methods that run the simulation or drive it in real time do not depend on `P`. They are defined on
+/// [`AnyEngine`], to which `Sim` dereferences.
+///
+/// The lifetime `'p` covers the trace sink and the closure that builds programs. The closure is retained because a node
+/// gets a new program when it restarts after a crash.
+pub struct Sim<'p, P: Node> {
+    pub(super) engine: Engine<'p, TypedCluster<'p, P>>,
+}
+
+impl<'p, P: Node> Sim<'p, P> {
+    /// Creates a cluster in which node `id` runs `program(id)`. All nodes boot at time zero, in order of their IDs.
+    ///
+    /// # Panics
+    /// Panics if a fault in `setup` refers to an unknown node or fault number.
+    pub fn new(setup: Setup, program: impl Fn(NodeId) -> P + 'p) -> Sim<'p, P> {
+        Sim::build(setup, None, program)
+    }
+
+    /// Creates an engine instance that runs some of the cluster's nodes in real time. See [`AnyEngine::start`].
+    ///
+    /// # Panics
+    /// Panics in the same cases as [`Sim::new`], and if the instance includes a node that is not in the cluster.
+    pub fn real_time(
+        mut setup: Setup,
+        instance: InstanceConfig,
+        program: impl Fn(NodeId) -> P + 'p,
+    ) -> Sim<'p, P> {
+        let real_time = RealTimeState::new(&mut setup, instance);
+        Sim::build(setup, Some(real_time), program)
+    }
+
+    fn build(
+        setup: Setup,
+        real_time: Option<RealTimeState>,
+        program: impl Fn(NodeId) -> P + 'p,
+    ) -> Self {
+        let memory = match real_time {
+            None => setup.limits.max_memory,
+            Some(_) => u64::MAX,
+        };
+        let cluster = TypedCluster::new(setup.nodes, Rc::new(program), memory);
+        let mut sim = Sim {
+            engine: Engine::new(setup, real_time, cluster),
+        };
+        sim.schedule_faults();
+        sim
+    }
+
+    /// Schedules a single request to `node`.
+    pub fn request(&mut self, at: SimDuration, node: NodeId, request: Req<P::Offers>) {
+        self.add_job(Job {
+            at,
+            repeat: None,
+            nodes: vec![node],
+            request,
+            nth_request: |request, _| request.clone(),
+        });
+    }
+
+    /// Adds a job to the workload. A job sends a one-time or recurring request to each of its nodes.
+    ///
+    /// # Panics
+    /// Panics if the job refers to an unknown node or repeats with an interval of zero.
+    pub fn add_job(&mut self, job: Job<Req<P::Offers>>) {
+        let Job {
+            at,
+            repeat,
+            nodes,
+            request,
+            nth_request,
+        } = job;
+        let count = self.engine.processes.len();
+        assert!(
+            nodes.iter().all(|node| node.index() < count),
+            "the job refers to a node that is not in the cluster"
+        );
+        assert!(
+            repeat.as_ref().is_none_or(Repeat::has_nonzero_interval),
+            "the repeat interval of a job must be greater than zero"
+        );
+        self.engine.cluster.add_job(JobRequest {
+            request,
+            nth_request,
+        });
+        (**self).add_job(JobSchedule { at, repeat, nodes });
+    }
+
+    /// Checks `property` during this run. For a liveness property, `within` is the time allowed to meet each
+    /// obligation.
+    pub fn watch(&mut self, property: Box<dyn Property<P::Offers>>, within: SimDuration) {
+        self.engine.cluster.watch(property, within);
+    }
+
+    /// Adds a property that collects metrics. [`AnyEngine::snapshot`] can read the metrics during the run. Add all
+    /// checkers before the first call of this method.
+    pub fn measure(&mut self, property: Box<dyn Property<P::Offers>>) {
+        self.engine.cluster.watch(property, SimDuration::MAX);
+        self.engine.cluster.mark_as_metric();
+    }
+
+    /// Checks the invariant `name` of the program or of one of its layers. Returns `false` if there is no such
+    /// invariant. Verdicts of invariants and properties appear in the order in which they were added.
+    pub fn watch_invariant(&mut self, name: &str) -> bool {
+        let exists = self.engine.cluster.watch_invariant(name);
+        // Invariants need the states of all nodes, so they are not checked if some nodes run in another instance.
+        let local_nodes = self.instance().map(|instance| instance.local_nodes.len());
+        self.engine.inspects_handlers |= exists
+            && local_nodes.is_none_or(|local_nodes| local_nodes == self.engine.processes.len());
+        exists
+    }
+
+    /// Returns the current program state of a node.
+    ///
+    /// # Panics
+    /// Panics if the node does not exist.
+    #[must_use]
+    pub fn node(&self, id: NodeId) -> &P {
+        self.engine.cluster.program(id)
+    }
+
+    /// Erases the protocol type and returns the boxed engine.
+    #[must_use]
+    pub fn into_erased(self) -> Box<AnyEngine<'p>> {
+        Box::new(self.engine)
+    }
+}
+
+impl<'p, P: Node> Deref for Sim<'p, P> {
+    type Target = AnyEngine<'p>;
+
+    fn deref(&self) -> &AnyEngine<'p> {
+        &self.engine
+    }
+}
+
+impl<'p, P: Node> DerefMut for Sim<'p, P> {
+    fn deref_mut(&mut self) -> &mut AnyEngine<'p> {
+        &mut self.engine
+    }
+}

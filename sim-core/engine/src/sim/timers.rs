@@ -1,0 +1,248 @@
+//! Armed timers. A node has at most one armed timer per name.
+//!
+//! The event queue does not support removal, so a timer that is canceled or rearmed leaves a tombstone. Its slot stays
+//! occupied until the queue entry is popped. The timers of each node form a linked list. The list heads are allocated
+//! when the first timer is armed and take four bytes per node. The cluster stores each timer's name under the same slot
+//! number.
+
+use kernel::id::NodeId;
+
+/// Sentinel for "no slot".
+const NONE: u32 = u32::MAX;
+
+#[derive(Clone, Copy, Debug)]
+struct TimerEntry {
+    /// Hash of the timer name.
+    hash: u64,
+    /// The event that armed the timer, and the causal depth of that event.
+    cause: u64,
+    depth: u32,
+    /// Slot of the next timer of the same node.
+    next: u32,
+    /// `false` once the timer has been canceled or replaced.
+    armed: bool,
+}
+
+/// The name hash and the cause of a timer. [`Timers::arm`] stores them, and [`Timers::expire`] returns them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct ArmedTimer {
+    pub(super) hash: u64,
+    pub(super) cause: u64,
+    pub(super) depth: u32,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Timers {
+    /// Timers, indexed by the slot of their name.
+    timers: Vec<TimerEntry>,
+    /// Head of each node's timer list.
+    heads: Vec<u32>,
+    slots: usize,
+    tombstones: usize,
+}
+
+impl Timers {
+    /// Returns the number of queue entries that belong to canceled timers.
+    #[inline]
+    pub(super) const fn tombstones(&self) -> usize {
+        self.tombstones
+    }
+
+    /// Returns whether the timer in `slot` is still armed.
+    pub(super) fn is_armed(&self, slot: u32) -> bool {
+        self.timers[slot as usize].armed
+    }
+
+    /// Returns the number of slots in use, including tombstones.
+    #[inline]
+    pub(super) const fn slots(&self) -> usize {
+        self.slots
+    }
+
+    /// Removes all timers and keeps the allocations.
+    pub(super) fn clear(&mut self) {
+        self.timers.clear();
+        self.heads.clear();
+        (self.slots, self.tombstones) = (0, 0);
+    }
+
+    /// Arms the timer in `slot` at `node`, replacing any pending timer with the same name. `nodes` is the cluster size,
+    /// and `has_same_name` returns whether another slot holds the same name.
+    pub(super) fn arm(
+        &mut self,
+        (node, nodes): (NodeId, usize),
+        slot: u32,
+        armed: ArmedTimer,
+        has_same_name: impl Fn(u32) -> bool,
+    ) {
+        if self.heads.is_empty() {
+            self.heads = vec![NONE; nodes];
+        }
+        self.disarm(node, armed.hash, has_same_name);
+        let ArmedTimer { hash, cause, depth } = armed;
+        let timer = TimerEntry {
+            hash,
+            cause,
+            depth,
+            next: self.heads[node.index()],
+            armed: true,
+        };
+        if self.timers.len() <= slot as usize {
+            self.timers.resize(slot as usize + 1, timer);
+        }
+        self.timers[slot as usize] = timer;
+        self.heads[node.index()] = slot;
+        self.slots += 1;
+    }
+
+    /// Cancels the timer whose name has the given hash and whose slot satisfies `has_same_name`. Returns whether the
+    /// timer was armed.
+    pub(super) fn disarm(
+        &mut self,
+        node: NodeId,
+        hash: u64,
+        has_same_name: impl Fn(u32) -> bool,
+    ) -> bool {
+        let unlinked_slot = self.unlink(node, |timer, slot| {
+            timer.hash == hash && has_same_name(slot)
+        });
+        if let Some(slot) = unlinked_slot {
+            self.timers[slot as usize].armed = false;
+            self.tombstones += 1;
+        }
+        unlinked_slot.is_some()
+    }
+
+    /// Cancels all timers of a node.
+    pub(super) fn disarm_all(&mut self, node: NodeId) {
+        let Some(head) = self.heads.get_mut(node.index()) else {
+            return;
+        };
+        while *head != NONE {
+            let timer = &mut self.timers[*head as usize];
+            timer.armed = false;
+            *head = timer.next;
+            self.tombstones += 1;
+        }
+    }
+
+    /// Frees `slot` after its queue entry was popped. Returns the timer, or `None` if the timer was canceled or
+    /// rearmed.
+    pub(super) fn expire(&mut self, node: NodeId, slot: u32) -> Option<ArmedTimer> {
+        self.slots -= 1;
+        let TimerEntry {
+            hash,
+            cause,
+            depth,
+            armed,
+            ..
+        } = self.timers[slot as usize];
+        if !armed {
+            self.tombstones -= 1;
+            return None;
+        }
+        self.unlink(node, |_, other| other == slot);
+        Some(ArmedTimer { hash, cause, depth })
+    }
+
+    /// Removes the first matching timer from a node's list. The lists are short, so a linear search is sufficient.
+    fn unlink(
+        &mut self,
+        node: NodeId,
+        predicate: impl Fn(&TimerEntry, u32) -> bool,
+    ) -> Option<u32> {
+        let head = self.heads.get_mut(node.index())?;
+        let (mut previous, mut slot) = (NONE, *head);
+        while slot != NONE {
+            let next = self.timers[slot as usize].next;
+            if predicate(&self.timers[slot as usize], slot) {
+                if previous == NONE {
+                    *head = next;
+                } else {
+                    self.timers[previous as usize].next = next;
+                }
+                return Some(slot);
+            }
+            (previous, slot) = (slot, next);
+        }
+        None
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const N1: NodeId = NodeId(1);
+
+    /// Timers with their names indexed by slot, as in a cluster. All names have the same hash, so only the name
+    /// comparison distinguishes them.
+    struct NamedTimers {
+        names: Vec<char>,
+        timers: Timers,
+    }
+
+    impl NamedTimers {
+        fn new() -> NamedTimers {
+            NamedTimers {
+                names: Vec::new(),
+                timers: Timers::default(),
+            }
+        }
+
+        fn arm(&mut self, name: char, cause: u64) -> u32 {
+            self.names.push(name);
+            let slot = u32::try_from(self.names.len() - 1).unwrap();
+            let armed = ArmedTimer {
+                hash: 0,
+                cause,
+                depth: 0,
+            };
+            let names = &self.names;
+            let has_same_name = |other| names[other as usize] == name;
+            self.timers.arm((N1, 3), slot, armed, has_same_name);
+            slot
+        }
+
+        fn disarm(&mut self, name: char) -> bool {
+            let names = &self.names;
+            self.timers
+                .disarm(N1, 0, |other| names[other as usize] == name)
+        }
+
+        /// Expires the timer in `slot` and returns the event that armed it, or `None` if it was canceled.
+        fn expire(&mut self, slot: u32) -> Option<u64> {
+            self.timers.expire(N1, slot).map(|expired| expired.cause)
+        }
+    }
+
+    #[test]
+    fn rearming_replaces_timer_and_leaves_tombstone() {
+        let mut names = NamedTimers::new();
+        let first = names.arm('a', 1);
+        let second = names.arm('a', 2);
+        assert_eq!(names.timers.tombstones(), 1);
+        assert_eq!([names.expire(first), names.expire(second)], [None, Some(2)]);
+        assert_eq!((names.timers.slots(), names.timers.tombstones()), (0, 0));
+    }
+
+    #[test]
+    fn disarm_cancels_only_the_named_timer() {
+        let mut names = NamedTimers::new();
+        let slots = [('a', 1), ('b', 2), ('c', 3)].map(|(name, cause)| names.arm(name, cause));
+        assert!(names.disarm('b') && !names.disarm('b'));
+        assert_eq!(
+            slots.map(|slot| names.expire(slot)),
+            [Some(1), None, Some(3)]
+        );
+    }
+
+    #[test]
+    fn disarm_all_cancels_every_timer() {
+        let mut names = NamedTimers::new();
+        let slots = [('a', 1), ('b', 2)].map(|(name, cause)| names.arm(name, cause));
+        names.timers.disarm_all(N1);
+        assert_eq!(slots.map(|slot| names.expire(slot)), [None; 2]);
+        assert_eq!((names.timers.slots(), names.timers.tombstones()), (0, 0));
+    }
+}

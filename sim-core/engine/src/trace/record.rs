@@ -1,0 +1,363 @@
+//! The data model of a trace and its events.
+
+use kernel::id::NodeId;
+use kernel::time::{SimDuration, SimTime};
+use serde::{Deserialize, Serialize};
+
+/// An index into the string table of a trace.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub struct StringId(pub u32);
+
+/// One event of a run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct TraceEvent {
+    /// The event ID. IDs start at 1 and count all events of the run, including those that are not recorded.
+    pub id: u64,
+    /// The ID of the event that caused this one, or 0 if the scenario caused it.
+    pub cause: u64,
+    /// The virtual time of the event.
+    pub at: SimTime,
+    /// The node on which the event occurred. For a message in flight, this is the sender.
+    pub node: NodeId,
+    /// The kind of the event and its details.
+    pub kind: TraceEventKind,
+}
+
+/// The kind of a trace event and its details.
+///
+/// Messages are numbered separately from events, with one number per receiver of a group send. Faults are identified by
+/// their index in [`Trace::faults`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub enum TraceEventKind {
+    /// The workload sent a request to the node.
+    Request(StringId),
+    /// The node's top layer emitted an indication.
+    Deliver(StringId),
+    /// The node sent a message.
+    Send {
+        /// The message number.
+        msg: u64,
+        /// The receiver.
+        to: NodeId,
+        /// The message summary.
+        text: StringId,
+    },
+    /// The node received a message.
+    Recv {
+        /// The message number.
+        msg: u64,
+        /// The sender.
+        from: NodeId,
+        /// The time at which the message was sent.
+        sent: SimTime,
+        /// The message summary.
+        text: StringId,
+    },
+    /// A message to or from the node was dropped.
+    Drop {
+        /// The message number.
+        msg: u64,
+        /// The other endpoint: the sender if the message was dropped at the receiver, and otherwise the receiver.
+        peer: NodeId,
+        /// The message summary.
+        text: StringId,
+        /// The reason for the drop.
+        reason: DropReason,
+    },
+    /// The network duplicated a message that the node sent.
+    Duplicate {
+        /// The message number.
+        msg: u64,
+        /// The receiver.
+        to: NodeId,
+        /// The message summary.
+        text: StringId,
+        /// The index of the responsible fault.
+        fault: u32,
+    },
+    /// The network corrupted a message that the node sent, and the corruption was not detected.
+    Corrupt {
+        /// The message number.
+        msg: u64,
+        /// The receiver.
+        to: NodeId,
+        /// The summary of the corrupted message.
+        text: StringId,
+        /// The index of the responsible fault.
+        fault: u32,
+    },
+    /// A message that the node sent is held until a partition heals.
+    Hold {
+        /// The message number.
+        msg: u64,
+        /// The receiver.
+        to: NodeId,
+        /// The message summary.
+        text: StringId,
+        /// The index of the responsible fault.
+        fault: u32,
+    },
+    /// A workload request was skipped because the node was down.
+    Skip(StringId),
+    /// The node crashed because of the given fault.
+    Crash(u32),
+    /// The node recovered from the given crash fault.
+    Recover(u32),
+    /// A fault other than a crash fired. For a partition, the node is [`NodeId::ALL`], or the node that a mark
+    /// selected.
+    Fault(u32),
+    /// The given fault ended.
+    FaultEnd(u32),
+    /// The node's protocol panicked, which ends the run.
+    Panic,
+    /// The node armed a timer.
+    Arm(StringId, SimDuration),
+    /// The node canceled a timer.
+    Disarm(StringId),
+    /// A timer fired.
+    Timer(StringId),
+    /// The node wrote to stable storage.
+    Persist(StringId),
+    /// The node recorded a mark.
+    Mark(StringId),
+    /// The node is not in the group, because it has left or has not joined yet. Holds the index of the responsible
+    /// membership fault.
+    Absent(u32),
+    /// The node joined the group because of the given fault.
+    Join(u32),
+    /// The node logged a line, for example on the standard error of an external program.
+    Log(StringId),
+}
+
+/// The reason that a message was dropped. The field is the index of the responsible fault.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub enum DropReason {
+    /// The network lost the message at random.
+    Lost(u32),
+    /// A bit was flipped, and the message failed its checksum or could not be decoded.
+    Corrupted(u32),
+    /// The channel's queue was full.
+    Overflow(u32),
+    /// A partition separated the sender from the receiver.
+    Partitioned(u32),
+    /// The sender had a send omission fault.
+    NotSent(u32),
+    /// The receiver had a receive omission fault.
+    NotReceived(u32),
+    /// The receiver was down.
+    Down(u32),
+    /// The link is encrypted or assumed to be authenticated, so it rejected a message with a forged sender.
+    ForgeryRejected(u32),
+    /// The receiver is not a neighbor of the sender.
+    NoChannel,
+    /// The sender crashed while the message was in its transmit queue.
+    SenderCrashed(u32),
+}
+
+impl DropReason {
+    /// Returns whether the message was dropped at the receiver, rather than at the sender or in flight.
+    #[must_use]
+    pub const fn is_at_receiver(self) -> bool {
+        matches!(self, DropReason::NotReceived(_) | DropReason::Down(_))
+    }
+
+    /// Returns the index of the responsible fault, if any.
+    #[must_use]
+    pub const fn fault(self) -> Option<u32> {
+        match self {
+            DropReason::Lost(fault)
+            | DropReason::Corrupted(fault)
+            | DropReason::Overflow(fault)
+            | DropReason::Partitioned(fault)
+            | DropReason::NotSent(fault)
+            | DropReason::NotReceived(fault)
+            | DropReason::Down(fault)
+            | DropReason::SenderCrashed(fault)
+            | DropReason::ForgeryRejected(fault) => Some(fault),
+            DropReason::NoChannel => None,
+        }
+    }
+
+    /// Returns the short name used in exported traces.
+    #[must_use]
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            DropReason::Lost(_) => "lost",
+            DropReason::Corrupted(_) => "corrupted",
+            DropReason::Overflow(_) => "overflow",
+            DropReason::Partitioned(_) => "partitioned",
+            DropReason::NotSent(_) => "not sent",
+            DropReason::NotReceived(_) => "not received",
+            DropReason::Down(_) => "down",
+            DropReason::ForgeryRejected(_) => "forgery_rejected",
+            DropReason::NoChannel => "no channel",
+            DropReason::SenderCrashed(_) => "sender crashed",
+        }
+    }
+}
+
+impl TraceEventKind {
+    /// Returns the name of this kind of event in a trace.
+    #[must_use]
+    pub const fn name(&self) -> &'static str {
+        match self {
+            TraceEventKind::Request(_) => "request",
+            TraceEventKind::Deliver(_) => "deliver",
+            TraceEventKind::Send { .. } => "send",
+            TraceEventKind::Recv { .. } => "recv",
+            TraceEventKind::Drop { .. } => "drop",
+            TraceEventKind::Duplicate { .. } => "duplicate",
+            TraceEventKind::Skip(_) => "skip",
+            TraceEventKind::Corrupt { .. } => "corrupt",
+            TraceEventKind::Hold { .. } => "hold",
+            TraceEventKind::Crash(_) => "crash",
+            TraceEventKind::Recover(_) => "recover",
+            TraceEventKind::Fault(_) => "fault",
+            TraceEventKind::FaultEnd(_) => "fault_end",
+            TraceEventKind::Panic => "panic",
+            TraceEventKind::Arm(..) => "set_timer",
+            TraceEventKind::Disarm(_) => "cancel",
+            TraceEventKind::Timer(_) => "timer",
+            TraceEventKind::Persist(_) => "persist",
+            TraceEventKind::Mark(_) => "mark",
+            TraceEventKind::Absent(_) => "absent",
+            TraceEventKind::Join(_) => "join",
+            TraceEventKind::Log(_) => "log",
+        }
+    }
+
+    /// All names that [`TraceEventKind::name`] can return.
+    pub const NAMES: [&'static str; 22] = [
+        "request",
+        "deliver",
+        "send",
+        "recv",
+        "drop",
+        "duplicate",
+        "corrupt",
+        "hold",
+        "skip",
+        "crash",
+        "recover",
+        "fault",
+        "fault_end",
+        "panic",
+        "set_timer",
+        "cancel",
+        "timer",
+        "persist",
+        "mark",
+        "absent",
+        "join",
+        "log",
+    ];
+
+    /// Returns the ID of the event's summary string, if the event has a summary.
+    pub const fn string_id_mut(&mut self) -> Option<&mut StringId> {
+        match self {
+            TraceEventKind::Request(text)
+            | TraceEventKind::Deliver(text)
+            | TraceEventKind::Skip(text)
+            | TraceEventKind::Arm(text, _)
+            | TraceEventKind::Disarm(text)
+            | TraceEventKind::Timer(text)
+            | TraceEventKind::Persist(text)
+            | TraceEventKind::Log(text)
+            | TraceEventKind::Mark(text)
+            | TraceEventKind::Send { text, .. }
+            | TraceEventKind::Recv { text, .. }
+            | TraceEventKind::Drop { text, .. }
+            | TraceEventKind::Duplicate { text, .. }
+            | TraceEventKind::Corrupt { text, .. }
+            | TraceEventKind::Hold { text, .. } => Some(text),
+            TraceEventKind::Crash(_)
+            | TraceEventKind::Recover(_)
+            | TraceEventKind::Fault(_)
+            | TraceEventKind::FaultEnd(_)
+            | TraceEventKind::Absent(_)
+            | TraceEventKind::Join(_)
+            | TraceEventKind::Panic => None,
+        }
+    }
+
+    /// Returns the message number, if this is a message event.
+    pub const fn msg_mut(&mut self) -> Option<&mut u64> {
+        match self {
+            TraceEventKind::Send { msg, .. }
+            | TraceEventKind::Recv { msg, .. }
+            | TraceEventKind::Drop { msg, .. }
+            | TraceEventKind::Duplicate { msg, .. }
+            | TraceEventKind::Corrupt { msg, .. }
+            | TraceEventKind::Hold { msg, .. } => Some(msg),
+            _ => None,
+        }
+    }
+
+    /// Returns whether this is a timer or stable storage event, which the `messages` trace level omits.
+    pub(super) const fn is_detail(&self) -> bool {
+        matches!(
+            self,
+            TraceEventKind::Arm(..)
+                | TraceEventKind::Disarm(_)
+                | TraceEventKind::Timer(_)
+                | TraceEventKind::Persist(_)
+        )
+    }
+}
+
+/// A recorded run: its events and the strings that they refer to.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Trace {
+    /// The events in order.
+    pub events: Vec<TraceEvent>,
+    /// The string table of summaries, indexed by [`StringId`].
+    pub strings: Vec<String>,
+    /// The description of each fault, such as `faults[0]: after 2 sends`, by fault index.
+    pub faults: Vec<String>,
+    /// The role of each node, such as `broker`. Empty if all nodes have the same role or the roles are unknown.
+    pub roles: Vec<String>,
+    /// The number of events omitted at the end because the recording limit was reached.
+    pub unrecorded_events: u64,
+}
+
+impl Trace {
+    /// Returns the string for `id`, or an empty string if there is none.
+    #[must_use]
+    pub fn string(&self, id: StringId) -> &str {
+        self.strings.get(id.0 as usize).map_or("", String::as_str)
+    }
+
+    /// Returns the description of the fault with the given index.
+    #[must_use]
+    pub fn fault_description(&self, fault: u32) -> &str {
+        self.faults
+            .get(fault as usize)
+            .map_or("the network", String::as_str)
+    }
+
+    /// Returns the ID of the fault with the given index, such as `faults[0]` or `network.loss`.
+    #[must_use]
+    pub fn fault_id(&self, fault: u32) -> &str {
+        let name = self.fault_description(fault);
+        name.split(':').next().unwrap_or(name)
+    }
+
+    /// Returns the display name of a node: `n0`, or `n0 broker` if the nodes have roles.
+    #[must_use]
+    pub fn node_name(&self, node: NodeId) -> String {
+        match self.roles.get(node.0 as usize) {
+            Some(role) => format!("{node} {role}"),
+            None => node.to_string(),
+        }
+    }
+
+    /// Returns the event with the given ID, if it was recorded.
+    #[must_use]
+    pub fn get(&self, id: u64) -> Option<&TraceEvent> {
+        let index = self
+            .events
+            .binary_search_by_key(&id, |event| event.id)
+            .ok()?;
+        self.events.get(index)
+    }
+}

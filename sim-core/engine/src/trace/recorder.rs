@@ -1,0 +1,263 @@
+//! Records the events of a run in memory or streams them to a sink.
+
+use std::fmt::Display;
+use std::ops::ControlFlow;
+
+use kernel::summary::MAX_SUMMARY_CHARS;
+
+use super::interner::Interner;
+use super::{StringId, Trace, TraceEvent};
+
+/// The maximum number of events passed to a sink in one call.
+pub const EVENTS_PER_CHUNK: usize = 4_096;
+/// The size at which a streaming recorder clears its string table.
+const STRINGS_MAX: usize = 1 << 16;
+
+/// A consumer that receives events during a run, so that a trace of any length needs only bounded memory.
+pub trait TraceSink: Send {
+    /// Receives the next chunk of events.
+    ///
+    /// `strings` contains the strings that the events refer to, and possibly others. A [`StringId`] is valid only within
+    /// this call. Return `Break` to reject the chunk and stop the recording.
+    fn write_chunk(&mut self, events: &[TraceEvent], strings: &[String]) -> ControlFlow<()>;
+
+    /// Ends the trace. `unrecorded_events` is the number of events that were not recorded, including those that the
+    /// sink rejected.
+    fn finish(&mut self, unrecorded_events: u64);
+}
+
+impl Trace {
+    /// Passes the whole trace to `sink`, and ends it.
+    pub fn write_to(&self, sink: &mut dyn TraceSink) {
+        let chunks = self.events.chunks(EVENTS_PER_CHUNK);
+        let rejected =
+            chunks.skip_while(|chunk| sink.write_chunk(chunk, &self.strings).is_continue());
+        let rejected: usize = rejected.map(<[_]>::len).sum();
+        sink.finish(self.unrecorded_events + rejected as u64);
+    }
+}
+
+/// A recorder for the events of a run. Recording never affects the run.
+#[derive(Default)]
+pub struct Recorder<'s> {
+    /// All recorded events or, when streaming, the events not yet passed to the sink.
+    events: Vec<TraceEvent>,
+    strings: Interner,
+    faults: Vec<String>,
+    include_details: bool,
+    /// The number of events that can still be recorded.
+    remaining: usize,
+    unrecorded_events: u64,
+    destination: Destination<'s>,
+}
+
+/// The destination of recorded events.
+#[derive(Default)]
+enum Destination<'s> {
+    #[default]
+    Memory,
+    TraceSink(&'s mut dyn TraceSink),
+}
+
+impl<'s> Recorder<'s> {
+    /// Creates a recorder that keeps the first `limit` events. Timer and stable storage events are included only if
+    /// `include_details` is true.
+    #[must_use]
+    pub fn new(include_details: bool, limit: usize) -> Recorder<'s> {
+        Recorder {
+            include_details,
+            remaining: limit,
+            ..Recorder::default()
+        }
+    }
+
+    /// Sets the fault descriptions, by fault index.
+    #[must_use]
+    pub fn with_faults(mut self, faults: Vec<String>) -> Recorder<'s> {
+        self.faults = faults;
+        self
+    }
+
+    /// Streams events to `sink` instead of keeping them. Memory use is then bounded regardless of the limit.
+    #[must_use]
+    pub fn with_sink(mut self, sink: &'s mut dyn TraceSink) -> Recorder<'s> {
+        self.destination = Destination::TraceSink(sink);
+        self
+    }
+
+    /// Records one event.
+    #[inline]
+    pub fn record(&mut self, event: TraceEvent) {
+        if event.kind.is_detail() && !self.include_details {
+            return;
+        }
+        if self.remaining == 0 {
+            self.unrecorded_events += 1;
+            return;
+        }
+        self.remaining -= 1;
+        self.events.push(event);
+        if self.events.len() >= EVENTS_PER_CHUNK {
+            self.flush();
+        }
+    }
+
+    /// Interns the summary of `value`, truncated to 60 characters. The returned ID is valid until the next call.
+    ///
+    /// # Panics
+    /// Panics if the table already holds 2³² distinct summaries.
+    pub fn intern_summary(&mut self, value: &(impl Display + ?Sized)) -> StringId {
+        self.intern_truncated(value, MAX_SUMMARY_CHARS)
+    }
+
+    /// Like [`Recorder::intern_summary`], but truncates to `max_chars` characters.
+    pub fn intern_truncated(
+        &mut self,
+        value: &(impl Display + ?Sized),
+        max_chars: usize,
+    ) -> StringId {
+        if self.remaining == 0 {
+            // The limit is reached, so the event will not be recorded.
+            return StringId(0);
+        }
+        if self.strings.len() >= STRINGS_MAX && !matches!(self.destination, Destination::Memory) {
+            self.flush();
+            self.strings.clear();
+        }
+        self.strings.intern(value, max_chars)
+    }
+
+    /// Ends the recording. Returns the trace, or `None` if the events were streamed to a sink.
+    #[must_use]
+    pub fn finish(mut self) -> Option<Trace> {
+        self.flush();
+        match self.destination {
+            Destination::Memory => Some(Trace {
+                events: self.events,
+                strings: self.strings.into_inner(),
+                faults: self.faults,
+                roles: Vec::new(),
+                unrecorded_events: self.unrecorded_events,
+            }),
+            Destination::TraceSink(sink) => {
+                sink.finish(self.unrecorded_events);
+                None
+            }
+        }
+    }
+
+    /// Passes the buffered events to the sink, if there is one.
+    fn flush(&mut self) {
+        let Destination::TraceSink(sink) = &mut self.destination else {
+            return;
+        };
+        if !self.events.is_empty()
+            && sink
+                .write_chunk(&self.events, self.strings.as_slice())
+                .is_break()
+        {
+            self.unrecorded_events += self.events.len() as u64;
+            self.remaining = 0;
+        }
+        self.events.clear();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::trace::TraceEventKind;
+    use kernel::id::NodeId;
+    use kernel::time::{SimDuration, SimTime};
+
+    /// A sink that collects mark names and accepts a limited number of chunks.
+    #[derive(Default)]
+    struct MarkSink {
+        marks: Vec<String>,
+        chunks: usize,
+        max_chunks: usize,
+        unrecorded_events: Option<u64>,
+    }
+
+    impl TraceSink for MarkSink {
+        fn write_chunk(&mut self, events: &[TraceEvent], strings: &[String]) -> ControlFlow<()> {
+            if self.chunks == self.max_chunks {
+                return ControlFlow::Break(());
+            }
+            assert!(events.len() <= EVENTS_PER_CHUNK && strings.len() <= STRINGS_MAX);
+            self.chunks += 1;
+            for event in events {
+                if let TraceEventKind::Mark(text) = event.kind {
+                    self.marks.push(strings[text.0 as usize].clone());
+                }
+            }
+            ControlFlow::Continue(())
+        }
+
+        fn finish(&mut self, unrecorded_events: u64) {
+            self.unrecorded_events = Some(unrecorded_events);
+        }
+    }
+
+    fn record_mark(recorder: &mut Recorder<'_>, id: u64) {
+        let text = recorder.intern_summary(&format_args!("mark {id}"));
+        recorder.record(record(id, TraceEventKind::Mark(text)));
+    }
+
+    fn record(id: u64, kind: TraceEventKind) -> TraceEvent {
+        TraceEvent {
+            id,
+            cause: 0,
+            at: SimTime::from_nanos(id),
+            node: NodeId(0),
+            kind,
+        }
+    }
+
+    /// The string table is cleared twice, and every event still resolves to the right string.
+    #[test]
+    fn string_ids_stay_valid_when_the_table_is_cleared() {
+        let mut sink = MarkSink {
+            max_chunks: usize::MAX,
+            ..MarkSink::default()
+        };
+        let mut recorder = Recorder::new(false, usize::MAX).with_sink(&mut sink);
+        let last = 3 * STRINGS_MAX as u64;
+        (1..=last).for_each(|id| record_mark(&mut recorder, id));
+        assert!(recorder.finish().is_none());
+        let expected = (1..=last).map(|id| format!("mark {id}"));
+        assert!(sink.marks.iter().cloned().eq(expected));
+        assert_eq!(sink.unrecorded_events, Some(0));
+    }
+
+    #[test]
+    fn recording_stops_when_the_sink_rejects_a_chunk() {
+        let mut sink = MarkSink {
+            max_chunks: 1,
+            ..MarkSink::default()
+        };
+        let mut recorder = Recorder::new(false, usize::MAX).with_sink(&mut sink);
+        (1..=10 * EVENTS_PER_CHUNK as u64).for_each(|id| record_mark(&mut recorder, id));
+        assert!(recorder.events.is_empty());
+        assert!(recorder.finish().is_none());
+        let rejected = 9 * EVENTS_PER_CHUNK as u64;
+        assert_eq!(
+            (sink.marks.len(), sink.unrecorded_events),
+            (EVENTS_PER_CHUNK, Some(rejected))
+        );
+    }
+
+    /// Unrecorded events do not add strings to the table.
+    #[test]
+    fn keeps_the_first_events_and_counts_the_rest() {
+        let mut recorder = Recorder::new(false, 2);
+        (1..=5).for_each(|id| record_mark(&mut recorder, id));
+        let text = recorder.intern_summary(&"a timer");
+        recorder.record(record(6, TraceEventKind::Arm(text, SimDuration::ZERO)));
+        let trace = recorder
+            .finish()
+            .expect("a recorder without a sink should return its trace");
+        assert_eq!((trace.events.len(), trace.unrecorded_events), (2, 3));
+        assert_eq!(trace.strings, ["mark 1", "mark 2"]);
+    }
+}

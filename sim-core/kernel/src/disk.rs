@@ -1,0 +1,117 @@
+//! Stable storage: state that survives a crash.
+//!
+//! # Examples
+//!
+//! ```
+//! use serde::{Deserialize, Serialize};
+//! use kernel::disk::Disk;
+//!
+//! /// An append-only log of numbers.
+//! #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+//! struct NumberLog(Vec<u64>);
+//!
+//! impl Disk for NumberLog {
+//!     type Write = u64;
+//!
+//!     fn apply(&mut self, entry: u64) {
+//!         self.0.push(entry);
+//!     }
+//! }
+//!
+//! // The driver makes this call when the protocol calls `fx.persist(7)`.
+//! let mut log = NumberLog::default();
+//! log.apply(7);
+//! assert_eq!(log, NumberLog(vec![7]));
+//! ```
+
+use core::fmt::Debug;
+use core::hash::Hash;
+
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+
+use super::either::{Either, Never};
+use super::port::Payload;
+
+/// The stable storage of a layer, modeled as a value that changes only through typed writes.
+///
+/// The driver owns the value. A protocol reads it once, at [`Boot`], and updates it with [`Effect::Persist`]. Each
+/// write is a barrier: later effects become visible only after the write is durable. Use `()` for a layer without
+/// stable storage.
+///
+/// The value is serialized for storage snapshots and for recordings, which include the state that each node booted
+/// with.
+///
+/// [`Effect::Persist`]: super::protocol::Effect::Persist
+#[diagnostic::on_unimplemented(
+    message = "`{Self}` does not implement `Disk`",
+    label = "not a stable storage type",
+    note = "use `()` if the protocol persists nothing; otherwise add `impl Disk for {Self}` to define how writes are applied"
+)]
+pub trait Disk:
+    Clone + Default + Eq + Hash + Debug + Serialize + DeserializeOwned + 'static
+{
+    /// A single durable update.
+    type Write: Payload;
+
+    /// Applies one write. The driver calls this method in the order in which the writes were issued.
+    fn apply(&mut self, write: Self::Write);
+
+    /// Returns whether `write` waits for the storage device, and is therefore delayed by a slow disk. A value that
+    /// models a page cache returns `false` for the writes that only reach the cache.
+    fn waits_for_device(_write: &Self::Write) -> bool {
+        true
+    }
+}
+
+impl Disk for () {
+    type Write = Never;
+
+    fn apply(&mut self, write: Never) {
+        match write {}
+    }
+}
+
+/// The combined stable storage of two composed layers. Each write goes to one of the two.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct DiskPair<U, L> {
+    /// The storage of the upper (or left) layer.
+    pub upper: U,
+    /// The storage of the lower (or right) layer.
+    pub lower: L,
+}
+
+impl<U: Disk, L: Disk> Disk for DiskPair<U, L> {
+    type Write = Either<U::Write, L::Write>;
+
+    fn apply(&mut self, write: Self::Write) {
+        match write {
+            Either::Left(write) => self.upper.apply(write),
+            Either::Right(write) => self.lower.apply(write),
+        }
+    }
+
+    fn waits_for_device(write: &Self::Write) -> bool {
+        match write {
+            Either::Left(write) => U::waits_for_device(write),
+            Either::Right(write) => L::waits_for_device(write),
+        }
+    }
+}
+
+/// The first event of each incarnation of a node: `<Init>` or `<Recovery>` in Cachin, Guerraoui and Rodrigues (§2.2.4).
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct Boot<D> {
+    /// The contents of stable storage. The first incarnation gets the default value.
+    pub disk: D,
+    /// The number of times that this node has started before. It is 0 on the first boot.
+    pub incarnation: u32,
+}
+
+impl<D> Boot<D> {
+    /// Returns whether this boot is a restart rather than the node's first start.
+    #[must_use]
+    pub const fn is_recovery(&self) -> bool {
+        self.incarnation > 0
+    }
+}

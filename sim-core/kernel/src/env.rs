@@ -1,0 +1,316 @@
+//! A node's view of its environment: identity, topology, clocks and randomness.
+//!
+//! # Examples
+//!
+//! ```
+//! use kernel::env::{ChoiceSource, Env};
+//! use kernel::id::NodeId;
+//!
+//! let mut env = Env::new(NodeId(0), 3, ChoiceSource::scripted(&[2, 0]));
+//! assert_eq!(env.pick("peer", 3), 2);
+//! assert_eq!(env.pick("peer", 3), 0);
+//! ```
+
+use super::canonical::StableHasher;
+use super::id::NodeId;
+use super::overlay::Overlay;
+use super::random::{DrawKey, Probability, Sampler};
+use super::time::{LocalTime, SimDuration};
+
+/// The environment that a driver provides to a protocol.
+///
+/// The driver updates it before every event. Protocols read it through [`Effects`](super::protocol::Effects).
+#[derive(Clone, Debug)]
+pub struct Env {
+    /// The ID of this node.
+    pub me: NodeId,
+    /// The number of nodes in the cluster.
+    pub nodes: u32,
+    /// The nodes that are not initial members but join later, in ascending order.
+    pub late_joiners: Vec<NodeId>,
+    /// The overlay topology.
+    pub overlay: Overlay,
+    /// The wall clock of this node.
+    pub now: LocalTime,
+    /// The monotonic clock of this node.
+    pub monotonic: LocalTime,
+    /// The source of random choices.
+    pub choices: ChoiceSource,
+    /// A hash of all random choices made so far. The driver includes it in the fingerprint.
+    pub choice_hash: StableHasher,
+    /// Counts of clock reads and sampled durations. The driver uses them to decide whether a clock or slowdown fault
+    /// has fired, which is the case only if the node used an affected value.
+    pub reads: ReadCounts,
+    /// The number of messages for other nodes that protocols have passed to a link layer, or `None` if there is no link
+    /// layer. The link layer updates this counter, and only the driver reads it.
+    pub link_sends: Option<u64>,
+    /// The Byzantine state of this node. Honest protocols never read it.
+    pub adversary: Adversary,
+    /// A multiplier, in permille, for every duration that this node samples. `None` leaves durations unchanged.
+    pub slowdown_permille: Option<u32>,
+    /// The time that this node's disk takes to complete a sync that starts now. It is zero unless the disk is slow.
+    pub sync_latency: SimDuration,
+    /// Whether the node runs in real time or in the replay of a real-time run.
+    pub is_real_time: bool,
+    /// The lines that the handler has logged. The driver moves them to the trace. The fingerprint covers their number but
+    /// not their text.
+    pub log: Vec<String>,
+}
+
+/// Counts of how often a node used values that faults can alter.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct ReadCounts {
+    /// The number of wall clock reads.
+    pub wall: u64,
+    /// The number of monotonic clock reads.
+    pub monotonic: u64,
+    /// The number of durations sampled during a slowdown.
+    pub durations: u64,
+    /// The number of background syncs that took [`Env::sync_latency`].
+    pub syncs: u64,
+}
+
+/// The adversary's state for a Byzantine node. In the bit masks, bit `i` stands for the node's `i`-th behavior.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Adversary {
+    /// A bit mask of the enabled behaviors, set by the driver.
+    pub active: u64,
+    /// A bit mask of the behaviors that had an effect since the driver last checked, set by the Byzantine layer.
+    pub fired: u64,
+    /// The key for the adversary's random choices. If it is `None`, the adversary draws from [`Env::choices`], like the
+    /// honest code.
+    pub key: Option<DrawKey>,
+    /// The number of random choices that the adversary has made.
+    pub choice_count: u32,
+}
+
+impl Env {
+    /// Creates the environment of node `me` in a fully connected cluster of `nodes` nodes, at time zero.
+    #[must_use]
+    pub fn new(me: NodeId, nodes: u32, choices: ChoiceSource) -> Env {
+        Env {
+            me,
+            nodes,
+            late_joiners: Vec::new(),
+            overlay: Overlay::complete(nodes),
+            now: LocalTime::default(),
+            monotonic: LocalTime::default(),
+            choices,
+            choice_hash: StableHasher::default(),
+            reads: ReadCounts::default(),
+            link_sends: None,
+            adversary: Adversary::default(),
+            slowdown_permille: None,
+            sync_latency: SimDuration::ZERO,
+            is_real_time: false,
+            log: Vec::new(),
+        }
+    }
+
+    /// Returns a uniformly random integer in `0..n`.
+    ///
+    /// # Panics
+    /// Panics if `n` is 0, if the scripted choices are exhausted, or if the scripted value is not less than `n`.
+    #[inline(always)] // If this function is inlined, the lane of a constant label is computed at compile time.
+    pub fn pick(&mut self, label: &'static str, n: u32) -> u32 {
+        assert!(n > 0, "cannot pick `{label}` from an empty range");
+        self.pick_in_lane(lane(label), label, n)
+    }
+
+    #[expect(
+        clippy::cast_possible_truncation,
+        reason = "the result is less than n, which is a u32"
+    )]
+    fn pick_in_lane(&mut self, lane: u32, label: &'static str, n: u32) -> u32 {
+        let value = match &mut self.choices {
+            ChoiceSource::Keyed { key, choice_count } => {
+                let draws = key.at(u64::from(self.me.0), u64::from(*choice_count));
+                *choice_count += 1;
+                draws.below(lane, u64::from(n)) as u32
+            }
+            _ => self.choices.next_listed(label, n, false),
+        };
+        assert!(
+            value < n,
+            "the value {value} for `{label}` must be less than {n}"
+        );
+        self.choice_hash.write_word(u64::from(value));
+        value
+    }
+
+    /// Like [`Env::pick`], but for a value that only scales the duration of a timer.
+    ///
+    /// # Panics
+    /// Panics under the same conditions as [`Env::pick`].
+    #[inline(always)]
+    pub fn jitter(&mut self, label: &'static str, n: u32) -> u32 {
+        match self.choices {
+            ChoiceSource::Enumerated { .. } if n > 1 => {
+                (n - 1) * self.choices.next_listed(label, 2, true)
+            }
+            _ => self.pick(label, n),
+        }
+    }
+
+    /// Returns a uniformly random integer in `0..n` for the adversary, without affecting the honest code's choices.
+    ///
+    /// # Panics
+    /// Panics under the same conditions as [`Env::pick`].
+    pub fn pick_for_adversary(&mut self, label: &'static str, n: u32) -> u32 {
+        let Some(key) = self.adversary.key else {
+            return self.pick(label, n);
+        };
+        let mut choices = ChoiceSource::Keyed {
+            key,
+            choice_count: self.adversary.choice_count,
+        };
+        std::mem::swap(&mut self.choices, &mut choices);
+        let value = self.pick(label, n);
+        self.adversary.choice_count = self.adversary.choice_count.wrapping_add(1);
+        self.choices = choices;
+        value
+    }
+
+    /// Samples a duration from a distribution. A scripted value is interpreted as microseconds.
+    ///
+    /// # Panics
+    /// Panics if the scripted choices are exhausted.
+    #[inline]
+    pub fn draw(&mut self, label: &'static str, sampler: &Sampler) -> SimDuration {
+        let duration = match &mut self.choices {
+            ChoiceSource::Keyed { key, choice_count } => {
+                let draws = key.at(u64::from(self.me.0), u64::from(*choice_count));
+                *choice_count += 1;
+                sampler.sample(draws, lane(label))
+            }
+            ChoiceSource::Scripted { .. } => {
+                SimDuration::from_micros(u64::from(self.choices.next_listed(label, u32::MAX, true)))
+            }
+            ChoiceSource::Enumerated { .. } => {
+                let (min, max) = (sampler.min(), sampler.max());
+                let is_long = min < max && self.choices.next_listed(label, 2, true) == 1;
+                if is_long { max } else { min }
+            }
+        };
+        self.choice_hash.write_word(duration.as_nanos());
+        if let Some(permille) = self.slowdown_permille {
+            self.reads.durations += 1;
+            let ns = u128::from(duration.as_nanos()) * u128::from(permille) / 1_000;
+            return SimDuration::from_nanos(u64::try_from(ns).unwrap_or(u64::MAX));
+        }
+        duration
+    }
+
+    /// Returns `true` with probability `p`. A scripted value of 0 means `false`, and any other value means `true`.
+    ///
+    /// # Panics
+    /// Panics if the scripted choices are exhausted.
+    #[inline]
+    pub fn chance(&mut self, label: &'static str, p: Probability) -> bool {
+        let value = match &mut self.choices {
+            ChoiceSource::Keyed { key, choice_count } => {
+                let draws = key.at(u64::from(self.me.0), u64::from(*choice_count));
+                *choice_count += 1;
+                draws.chance(lane(label), p)
+            }
+            ChoiceSource::Enumerated { .. } if p.is_never() || p.is_always() => p.is_always(),
+            _ => self.choices.next_listed(label, 2, false) != 0,
+        };
+        self.choice_hash.write_word(u64::from(value));
+        value
+    }
+}
+
+/// The source of the values that [`Env::pick`], [`Env::draw`] and [`Env::chance`] return.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum ChoiceSource {
+    /// Keyed draws. Each value depends only on the seed, the node, the number of its earlier choices and the label.
+    Keyed {
+        /// The key for `Purpose::Choice`.
+        key: DrawKey,
+        /// The number of choices that this node has made.
+        choice_count: u32,
+    },
+    /// A fixed list of values, for unit tests and replays.
+    Scripted {
+        /// The values, in order.
+        values: Vec<u32>,
+        /// The index of the next value.
+        next: usize,
+    },
+    /// One combination of choices in an exhaustive exploration. A sampled duration has two options: 0 for its minimum
+    /// and 1 for its maximum.
+    Enumerated {
+        /// The values, in order. Missing values are 0.
+        values: Vec<u32>,
+        /// The choices that have been made.
+        points: Vec<ChoicePoint>,
+    },
+}
+
+/// A random choice that a handler made in an exhaustive exploration.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ChoicePoint {
+    /// The purpose of the choice.
+    pub label: &'static str,
+    /// The number of possible values.
+    pub options: u32,
+    /// Whether the choice selects a duration.
+    pub is_duration: bool,
+}
+
+impl ChoiceSource {
+    /// Creates a source that returns the given values in order.
+    #[must_use]
+    pub fn scripted(values: &[u32]) -> ChoiceSource {
+        ChoiceSource::Scripted {
+            values: values.to_vec(),
+            next: 0,
+        }
+    }
+
+    /// Creates a source that returns the given values followed by zeros, and records each choice.
+    #[must_use]
+    pub fn enumerated(values: &[u32]) -> ChoiceSource {
+        ChoiceSource::Enumerated {
+            values: values.to_vec(),
+            points: Vec::new(),
+        }
+    }
+
+    #[cold]
+    fn next_listed(&mut self, label: &'static str, options: u32, is_duration: bool) -> u32 {
+        match self {
+            ChoiceSource::Keyed { .. } => unreachable!("keyed choices should be drawn"),
+            ChoiceSource::Scripted { values, next } => {
+                *next += 1;
+                let value = values.get(*next - 1);
+                *value.expect("the protocol made more random choices than were scripted")
+            }
+            ChoiceSource::Enumerated { values, points } => {
+                points.push(ChoicePoint {
+                    label,
+                    options,
+                    is_duration,
+                });
+                values
+                    .get(points.len() - 1)
+                    .map_or(0, |value| (*value).min(options - 1))
+            }
+        }
+    }
+}
+
+/// Returns the lane for a label. A lane is a number that selects one of the independent values of a keyed draw. It is
+/// the FNV-1a hash of the label. Changing this function changes every trace.
+#[inline(always)]
+const fn lane(label: &str) -> u32 {
+    let bytes = label.as_bytes();
+    let mut hash = 0x811c_9dc5_u32;
+    let mut i = 0;
+    while i < bytes.len() {
+        hash = (hash ^ bytes[i] as u32).wrapping_mul(0x0100_0193);
+        i += 1;
+    }
+    hash
+}

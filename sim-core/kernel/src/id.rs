@@ -1,0 +1,149 @@
+//! Identifiers for nodes and messages.
+//!
+//! # Examples
+//!
+//! ```
+//! use kernel::id::{MsgId, MsgIdGenerator, NodeId};
+//!
+//! let origin = NodeId(2);
+//! assert_eq!(origin.to_string(), "n2");
+//!
+//! let mut ids = MsgIdGenerator::new();
+//! assert_eq!(ids.next(origin), MsgId::new(origin, 0));
+//! assert_eq!(ids.next(origin).to_string(), "2.1");
+//!
+//! // After a restart, the sequence starts again in a new incarnation.
+//! ids.boot(1);
+//! assert_eq!(ids.next(origin).to_string(), "2'1.0");
+//! ```
+
+use core::fmt;
+
+use serde::{Deserialize, Serialize};
+
+/// The ID of a node. Nodes are numbered `0..n`, in the same way under every driver.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub struct NodeId(pub u32);
+
+impl NodeId {
+    /// A sentinel that stands for the whole cluster in a trace. No node has this ID.
+    pub const ALL: NodeId = NodeId(u32::MAX);
+
+    /// Returns the ID as an index into a per-node table.
+    #[must_use]
+    pub const fn index(self) -> usize {
+        self.0 as usize
+    }
+}
+
+impl fmt::Display for NodeId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if *self == NodeId::ALL {
+            return f.pad("all");
+        }
+        write!(f, "n{}", self.0)
+    }
+}
+
+/// A message ID, made of the original sender, its incarnation and a sequence number. Use [`MsgIdGenerator`] to generate
+/// unique IDs.
+///
+/// The algorithms of Cachin, Guerraoui and Rodrigues assume that messages are unique. A layer meets this assumption by
+/// attaching an ID. An ID is displayed as `2.7`, or as `2'1.7` after the origin's first restart.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(from = "WireMsgId", into = "WireMsgId")]
+pub struct MsgId {
+    /// The node that first sent the message.
+    pub origin: NodeId,
+    /// The number of times that `origin` had restarted.
+    pub incarnation: u32,
+    /// The sequence number among the messages of this incarnation of `origin`, starting at 0.
+    pub seq: u32,
+}
+
+impl MsgId {
+    /// Returns the ID of a message from the first incarnation of `origin`.
+    #[must_use]
+    pub const fn new(origin: NodeId, seq: u32) -> MsgId {
+        MsgId {
+            origin,
+            incarnation: 0,
+            seq,
+        }
+    }
+}
+
+/// The encoding of a [`MsgId`]. The incarnation is the high half of `seq`, so it takes no space until a node restarts.
+#[derive(Serialize, Deserialize)]
+#[serde(rename = "MsgId")]
+struct WireMsgId {
+    origin: NodeId,
+    seq: u64,
+}
+
+impl From<MsgId> for WireMsgId {
+    fn from(id: MsgId) -> Self {
+        WireMsgId {
+            origin: id.origin,
+            seq: u64::from(id.incarnation) << 32 | u64::from(id.seq),
+        }
+    }
+}
+
+impl From<WireMsgId> for MsgId {
+    #[expect(
+        clippy::cast_possible_truncation,
+        reason = "the cast selects the low half"
+    )]
+    fn from(WireMsgId { origin, seq }: WireMsgId) -> Self {
+        MsgId {
+            origin,
+            incarnation: (seq >> 32) as u32,
+            seq: seq as u32,
+        }
+    }
+}
+
+impl fmt::Display for MsgId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.incarnation {
+            0 => write!(f, "{}.{}", self.origin.0, self.seq),
+            incarnation => write!(f, "{}'{incarnation}.{}", self.origin.0, self.seq),
+        }
+    }
+}
+
+/// A generator of consecutive message IDs for one node. Call [`MsgIdGenerator::boot`] when the node boots. Otherwise a
+/// restarted node reuses its IDs, and its peers drop its new messages as duplicates.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+pub struct MsgIdGenerator {
+    incarnation: u32,
+    next: u32,
+}
+
+impl MsgIdGenerator {
+    /// Creates a generator for the first incarnation.
+    #[must_use]
+    pub const fn new() -> Self {
+        MsgIdGenerator {
+            incarnation: 0,
+            next: 0,
+        }
+    }
+
+    /// Starts the sequence of an incarnation. Pass the incarnation of the node's boot event.
+    pub const fn boot(&mut self, incarnation: u32) {
+        (self.incarnation, self.next) = (incarnation, 0);
+    }
+
+    /// Returns the next message ID. Pass the same `origin` on every call.
+    pub fn next(&mut self, origin: NodeId) -> MsgId {
+        let (incarnation, seq) = (self.incarnation, self.next);
+        self.next += 1;
+        MsgId {
+            origin,
+            incarnation,
+            seq,
+        }
+    }
+}

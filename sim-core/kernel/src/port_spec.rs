@@ -1,0 +1,153 @@
+//! The scenario interface of a port: its operations, properties and metrics.
+
+use super::id::NodeId;
+use super::overlay::Overlay;
+use super::port::Port;
+use super::property::{Metric, Moment, Observation, Property, PropertyInfo, PropertyKind};
+use super::settings::Variation;
+use super::settings::metadata::ParameterType;
+use super::time::SimDuration;
+
+/// A port that scenarios can use. The implementation of this trait is the only place that declares the port's
+/// operations, properties and metrics. All protocols that offer the port share it.
+#[diagnostic::on_unimplemented(
+    message = "the port `{Self}` cannot be used in scenarios",
+    label = "this port does not implement `PortSpec`",
+    note = "use a port of a protocol family, such as `MulticastPort<Text, Reliable>`, or declare the operations, \
+        properties and metrics of a custom port with `impl PortSpec for {Self}`"
+)]
+pub trait PortSpec: Port<Request: Send + Sync> {
+    /// The workload operations: an enum with `#[derive(Settings)]`, whose docstrings are the help text. Use `Never` if
+    /// the port has no requests.
+    type Operation: ParameterType;
+
+    /// The operations that `check --vary-settings` adds to a workload. In each operation, `{n}` is replaced with a
+    /// unique number and `{node}` with a random node.
+    const SAMPLE_OPERATIONS: &'static [Variation] = &[];
+
+    /// Whether the port's only indication is message delivery. If so, runs have a `deliveries` metric.
+    const HAS_DELIVERY_METRIC: bool = false;
+
+    /// Whether a request's `Display` output is the operation that issues it, in RON. The shrinker can then list repeated
+    /// requests individually, even if [`PortSpec::nth_request`] generates their arguments.
+    const DISPLAYS_OPERATIONS: bool = false;
+
+    /// Returns the request that an operation such as `Multicast("hello")` issues.
+    fn request(operation: Self::Operation) -> Self::Request;
+
+    /// Returns the request for the n-th repetition of a workload entry. Most properties identify messages by content,
+    /// so each repetition should have a distinct payload.
+    fn nth_request(request: &Self::Request, _n: u64) -> Self::Request {
+        request.clone()
+    }
+
+    /// Returns the properties that scenarios can assert.
+    fn properties() -> Vec<PropertySpec<Self>>;
+
+    /// Returns whether the port guarantees a property. Other properties can be asserted but may not hold.
+    fn guarantees(_property: &str) -> bool {
+        true
+    }
+
+    /// Returns the observers that compute the port's metrics.
+    fn observers() -> Vec<MetricSpec<Self>> {
+        Vec::new()
+    }
+
+    /// The metrics that accept a label, as in `success_ratio(api)`. `MetricLabels` lists the labels.
+    const LABELED_METRICS: &'static [Metric] = &[];
+
+    /// Returns an observer for `base`, one of [`PortSpec::LABELED_METRICS`]. It reports one measurement, `name`.
+    /// The label is empty if `base` is requested without one and none of [`PortSpec::observers`] computes it.
+    fn labeled_observer(
+        _name: &'static str,
+        _base: &str,
+        _label: &str,
+    ) -> Option<Box<dyn Property<Self>>> {
+        None
+    }
+
+    /// Returns an observer that explains why a metric violated its bound. The run is then repeated for this observer.
+    fn explainer(_bound: &ViolatedBound<'_>) -> Option<Box<dyn Explainer<Self>>> {
+        None
+    }
+}
+
+/// A violated assertion about a metric, such as `p99(latency(api)) after 2s <= 10ms`.
+#[derive(Clone, Copy, Debug)]
+pub struct ViolatedBound<'a> {
+    /// The name of the metric: `latency`.
+    pub metric: &'a str,
+    /// The label of the metric: `api`.
+    pub label: Option<&'a str>,
+    /// Whether the bound is a maximum.
+    pub is_upper_bound: bool,
+    /// The start and end of the assertion's time window. `None` is the start or end of the run.
+    pub window: [Option<SimDuration>; 2],
+}
+
+/// An observer that explains a [`ViolatedBound`] in the terms of the port `P`.
+pub trait Explainer<P: Port> {
+    /// Processes one observation.
+    fn observe(&mut self, moment: Moment, observation: &Observation<'_, P>);
+
+    /// Returns the event that best illustrates the violation and the lines of the explanation, or `None` if the run
+    /// has no such event. `name` returns the name of a node in the scenario.
+    fn finish(&self, name: &dyn Fn(NodeId) -> String) -> Option<(Moment, Vec<String>)>;
+}
+
+/// A function that creates a property checker for a cluster with the given overlay.
+pub type CheckerFactory<P> = dyn Fn(&Overlay) -> Box<dyn Property<P>>;
+
+/// A property of a port and its checker.
+pub struct PropertySpec<P: Port> {
+    /// The property's name, kind and description.
+    pub info: PropertyInfo,
+    /// Creates the checker for a cluster with the given overlay.
+    pub checker: Box<CheckerFactory<P>>,
+}
+
+impl<P: Port> PropertySpec<P> {
+    /// Declares a safety property, asserted as `always name`.
+    pub fn safety<J: Property<P> + 'static>(
+        name: &'static str,
+        description: &'static str,
+        checker: impl Fn(&Overlay) -> J + 'static,
+    ) -> PropertySpec<P> {
+        PropertySpec::new(
+            PropertyInfo::new(name, PropertyKind::Safety, description),
+            checker,
+        )
+    }
+
+    /// Declares a liveness property, asserted as `eventually name within 1s`.
+    pub fn liveness<J: Property<P> + 'static>(
+        name: &'static str,
+        description: &'static str,
+        checker: impl Fn(&Overlay) -> J + 'static,
+    ) -> PropertySpec<P> {
+        PropertySpec::new(
+            PropertyInfo::new(name, PropertyKind::Liveness, description),
+            checker,
+        )
+    }
+
+    /// Declares a property from its metadata and a function that creates its checker.
+    pub fn new<J: Property<P> + 'static>(
+        info: PropertyInfo,
+        checker: impl Fn(&Overlay) -> J + 'static,
+    ) -> PropertySpec<P> {
+        PropertySpec {
+            info,
+            checker: Box::new(move |overlay| Box::new(checker(overlay))),
+        }
+    }
+}
+
+/// An observer that computes metrics instead of a verdict. It runs only if one of its metrics is requested.
+pub struct MetricSpec<P: Port> {
+    /// The metrics that the observer computes.
+    pub metrics: &'static [Metric],
+    /// Creates the observer from the cluster's overlay and, for a round-based protocol, the round duration.
+    pub observer: fn(&Overlay, Option<SimDuration>) -> Box<dyn Property<P>>,
+}

@@ -1,0 +1,74 @@
+//! Reuses a checker written for one port on another port.
+
+use super::{CheckResult, Moment, Observation, Property, RunEnd, Violation};
+use crate::port::{Ind, Port, Req};
+
+impl<'a, P: Port> Observation<'a, P> {
+    /// Converts this observation to the port `Q`. Returns `None` if the request or indication has no counterpart there.
+    /// Fault observations are passed through unchanged.
+    pub fn project<Q: Port>(
+        &self,
+        request: impl FnOnce(&'a Req<P>) -> Option<&'a Req<Q>>,
+        indication: impl FnOnce(&'a Ind<P>) -> Option<&'a Ind<Q>>,
+    ) -> Option<Observation<'a, Q>> {
+        Some(match *self {
+            Observation::Requested(node, value) => Observation::Requested(node, request(value)?),
+            Observation::Indicated(node, payload) => {
+                Observation::Indicated(node, indication(payload)?)
+            }
+            Observation::Absent(node) => Observation::Absent(node),
+            Observation::Crashed(node) => Observation::Crashed(node),
+            Observation::Recovered(node) => Observation::Recovered(node),
+            Observation::Byzantine(node) => Observation::Byzantine(node),
+            Observation::Excluded(node) => Observation::Excluded(node),
+            Observation::Omitted(node) => Observation::Omitted(node),
+            Observation::Disrupted(until) => Observation::Disrupted(until),
+            Observation::Healed => Observation::Healed,
+        })
+    }
+}
+
+/// An adapter that runs a checker for the port `Q` on the port `P`.
+///
+/// Many ports differ only in their guarantees. With this adapter, a checker that is shared by such ports is compiled
+/// only once.
+#[derive(Clone, Hash)]
+pub struct Adapted<P: Port, Q: Port> {
+    property: Box<dyn Property<Q>>,
+    request: fn(&Req<P>) -> Option<&Req<Q>>,
+    indication: fn(&Ind<P>) -> Option<&Ind<Q>>,
+}
+
+impl<P: Port, Q: Port> Adapted<P, Q> {
+    /// Wraps `property` with projections from the requests and indications of `P` to those of `Q`. The checker does not
+    /// observe values that project to `None`.
+    #[must_use]
+    pub fn new(
+        property: Box<dyn Property<Q>>,
+        request: fn(&Req<P>) -> Option<&Req<Q>>,
+        indication: fn(&Ind<P>) -> Option<&Ind<Q>>,
+    ) -> Self {
+        Adapted {
+            property,
+            request,
+            indication,
+        }
+    }
+}
+
+impl<P: Port, Q: Port> Property<P> for Adapted<P, Q> {
+    fn observe(
+        &mut self,
+        moment: Moment,
+        observation: &Observation<'_, P>,
+    ) -> Result<(), Violation> {
+        match observation.project(self.request, self.indication) {
+            Some(observation) => self.property.observe(moment, &observation),
+            None => Ok(()),
+        }
+    }
+
+    fn finish(&mut self, end: &RunEnd) -> CheckResult {
+        self.property.finish(end)
+    }
+}

@@ -1,0 +1,150 @@
+//! The periods during which liveness deadlines are suspended.
+
+use crate::time::{SimDuration, SimTime};
+
+/// The periods in which a temporary fault was in effect. A period starts when the fault first fires and ends when the
+/// fault ends.
+///
+/// `eventually ... within T` is violated when an obligation stays pending for longer than `T` without
+/// interruption by such a period. A fault therefore extends a deadline only if it fires before that
+/// deadline expires, and a fault that never fires extends nothing.
+///
+/// ```
+/// use kernel::property::Disruptions;
+/// use kernel::time::{SimTime, SimDuration};
+///
+/// let at = |seconds| SimTime::ZERO.after(SimDuration::from_secs(seconds));
+/// let partition = Disruptions::between(at(5), at(8));
+/// assert_eq!(partition.deadline(at(4), SimDuration::from_secs(2)), at(10));
+/// assert_eq!(partition.deadline(at(1), SimDuration::from_secs(2)), at(3));
+/// ```
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+pub struct Disruptions {
+    /// Start and end of each period, sorted and disjoint.
+    periods: Vec<(SimTime, SimTime)>,
+}
+
+impl Disruptions {
+    /// Returns an empty timeline.
+    #[must_use]
+    pub const fn new() -> Self {
+        Disruptions {
+            periods: Vec::new(),
+        }
+    }
+
+    /// Returns a timeline with one period.
+    #[must_use]
+    pub fn between(start: SimTime, end: SimTime) -> Self {
+        let mut disruptions = Disruptions::new();
+        disruptions.add(start, end);
+        disruptions
+    }
+
+    /// Adds a period and merges it with those that it overlaps.
+    pub fn add(&mut self, start: SimTime, end: SimTime) {
+        let first = self.periods.partition_point(|period| period.1 < start);
+        let last = self
+            .periods
+            .partition_point(|period| period.0 <= end.max(start));
+        let merged = self.periods[first..last]
+            .iter()
+            .fold((start, end.max(start)), |merged_period, period| {
+                (merged_period.0.min(period.0), merged_period.1.max(period.1))
+            });
+        self.periods.splice(first..last, [merged]);
+    }
+
+    /// Returns the deadline of an obligation that arose at `since` and has the time limit `within`.
+    #[must_use]
+    pub fn deadline(&self, since: SimTime, within: SimDuration) -> SimTime {
+        let mut deadline = since.after(within);
+        for (start, end) in self.periods_ending_from(since) {
+            if *start > deadline {
+                break;
+            }
+            deadline = end.after(within);
+        }
+        deadline
+    }
+
+    /// Returns the length of the longest interval between `since` and `until` that no period interrupts. This is the
+    /// smallest `within` for which `until` meets the [deadline](Self::deadline).
+    #[must_use]
+    pub fn longest_wait(&self, since: SimTime, until: SimTime) -> SimDuration {
+        let (mut longest, mut from) = (SimDuration::ZERO, since);
+        for (start, end) in self.periods_ending_from(since) {
+            if *start >= until {
+                break;
+            }
+            longest = longest.max((*start).max(from).since(from));
+            from = *end;
+        }
+        longest.max(until.max(from).since(from))
+    }
+
+    /// Returns the end of the latest period that started at or before `at`. Returns time zero if there is no such
+    /// period.
+    #[must_use]
+    pub fn stable_since(&self, at: SimTime) -> SimTime {
+        let started = self.periods.partition_point(|period| period.0 <= at);
+        self.periods[..started]
+            .last()
+            .map_or(SimTime::ZERO, |period| period.1)
+    }
+
+    /// Returns the same timeline with the last period ending `duration` earlier.
+    #[doc(hidden)] // For the engine.
+    pub fn shortened_by(mut self, duration: SimDuration) -> Self {
+        if let Some((start, end)) = self.periods.last_mut() {
+            *end = SimTime::from_nanos(end.as_nanos().saturating_sub(duration.as_nanos()));
+            *start = (*start).min(*end);
+        }
+        self
+    }
+
+    fn periods_ending_from(&self, at: SimTime) -> &[(SimTime, SimTime)] {
+        &self.periods[self.periods.partition_point(|period| period.1 < at)..]
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Compares `deadline` and `longest_wait` with a countdown that ticks once per nanosecond. Covers every pair of
+    /// periods within the first ten nanoseconds.
+    #[test]
+    fn deadlines_match_a_naive_countdown() {
+        let at = SimTime::from_nanos;
+        let periods = || (0..10).flat_map(|start| (start..10).map(move |end| (start, end)));
+        for period_pair in
+            periods().flat_map(|period_a| periods().map(move |period_b| [period_a, period_b]))
+        {
+            let mut disruptions = Disruptions::new();
+            for (start, end) in period_pair {
+                disruptions.add(at(start), at(end));
+            }
+            let is_disrupted = |now| {
+                period_pair
+                    .iter()
+                    .any(|(start, end)| (start..=end).contains(&&now))
+            };
+            for (since, within) in (0..10).flat_map(|since| (1..4).map(move |it| (since, it))) {
+                let (mut now, mut waited) = (since, 0);
+                while waited < within {
+                    now += 1;
+                    waited = if is_disrupted(now) { 0 } else { waited + 1 };
+                }
+                let within = SimDuration::from_nanos(within);
+                assert_eq!(
+                    disruptions.deadline(at(since), within),
+                    at(now),
+                    "{period_pair:?} {since}"
+                );
+                assert!(disruptions.longest_wait(at(since), at(now)) <= within);
+                assert!(disruptions.longest_wait(at(since), at(now + 1)) > within);
+            }
+        }
+    }
+}

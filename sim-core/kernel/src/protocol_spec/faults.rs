@@ -1,0 +1,175 @@
+//! The faults that a protocol tolerates.
+
+use crate::id::NodeId;
+
+/// The limits on the faults under which a configured protocol keeps its guarantees. A [`FaultTolerance`] converts into
+/// this type.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct FaultAssumptions {
+    /// The maximum number of faulty nodes, or `None` if the guarantees do not depend on such a bound.
+    pub tolerance: Option<FaultTolerance>,
+    exclusions: Vec<(FaultFamily, &'static str)>,
+}
+
+impl FaultAssumptions {
+    /// Excludes a family of faults. `check --chaos` then injects it only if the user names it, and a run that has
+    /// such a fault reports `reason`.
+    #[must_use]
+    pub fn exclude(self, family: FaultFamily, reason: &'static str) -> FaultAssumptions {
+        self.exclude_if(true, family, reason)
+    }
+
+    /// Like [`FaultAssumptions::exclude`], but only if `condition` holds.
+    #[must_use]
+    pub fn exclude_if(
+        mut self,
+        condition: bool,
+        family: FaultFamily,
+        reason: &'static str,
+    ) -> FaultAssumptions {
+        self.exclusions
+            .extend(condition.then_some((family, reason)));
+        self
+    }
+
+    /// Returns the reason why a family is excluded, or `None` if it is tolerated.
+    #[must_use]
+    pub fn exclusion_reason(&self, family: FaultFamily) -> Option<&'static str> {
+        let exclusion = self.exclusions.iter().find(|(it, _)| *it == family);
+        exclusion.map(|(_, reason)| *reason)
+    }
+}
+
+impl From<Option<FaultTolerance>> for FaultAssumptions {
+    fn from(tolerance: Option<FaultTolerance>) -> FaultAssumptions {
+        FaultAssumptions {
+            tolerance,
+            exclusions: Vec::new(),
+        }
+    }
+}
+
+impl From<FaultTolerance> for FaultAssumptions {
+    fn from(tolerance: FaultTolerance) -> FaultAssumptions {
+        Some(tolerance).into()
+    }
+}
+
+/// The ways in which the nodes of a protocol may fail (Cachin, Guerraoui and Rodrigues, §2.2).
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum FaultModel {
+    /// A node may crash, and then never restarts.
+    CrashStop,
+    /// A node may crash and restart. Its stable storage survives the crash.
+    CrashRecovery,
+    /// A faulty node may behave arbitrarily. A correct node never restarts.
+    Byzantine,
+}
+
+impl FaultModel {
+    /// Returns the model's name in the literature, such as `crash-stop`.
+    #[must_use]
+    pub const fn name(self) -> &'static str {
+        match self {
+            FaultModel::CrashStop => "crash-stop",
+            FaultModel::CrashRecovery => "crash-recovery",
+            FaultModel::Byzantine => "Byzantine",
+        }
+    }
+}
+
+/// The maximum number of faulty nodes that a protocol tolerates.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct FaultTolerance {
+    /// The maximum number of faulty nodes.
+    pub max_faulty: u32,
+    /// The bound in textbook notation, such as `n > 3f`.
+    pub rule: &'static str,
+    /// The inclusive range of nodes that may be faulty. All other nodes must be correct.
+    pub faultable_nodes: (u32, u32),
+}
+
+impl FaultTolerance {
+    /// The range that allows any node to be faulty.
+    pub const ANY_NODE: (u32, u32) = (0, u32::MAX);
+
+    /// The fault tolerance of a protocol that needs every node to be correct.
+    pub const NO_CRASH: FaultTolerance = FaultTolerance {
+        max_faulty: 0,
+        rule: "no crashes",
+        faultable_nodes: FaultTolerance::ANY_NODE,
+    };
+
+    /// The fault tolerance of a protocol that tolerates no permanent crash.
+    pub const ALL_RESTART: FaultTolerance = FaultTolerance {
+        rule: "every crashed node must restart",
+        ..FaultTolerance::NO_CRASH
+    };
+
+    /// Returns the fault tolerance of a protocol that needs a correct majority of `nodes`.
+    #[must_use]
+    pub const fn majority(nodes: u32) -> FaultTolerance {
+        FaultTolerance {
+            max_faulty: nodes.saturating_sub(1) / 2,
+            rule: "n > 2f",
+            faultable_nodes: FaultTolerance::ANY_NODE,
+        }
+    }
+
+    /// Returns whether `node` is allowed to be faulty.
+    #[must_use]
+    pub const fn may_fail(&self, node: NodeId) -> bool {
+        self.faultable_nodes.0 <= node.0 && node.0 <= self.faultable_nodes.1
+    }
+}
+
+/// A family of related faults. Each run enables some families and disables the rest, because this approach finds more
+/// bugs than mixing all families in every run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum FaultFamily {
+    /// Processes crash, either at a given time or partway through handling an event.
+    Crashes,
+    /// Processes crash and restart. Applies only to protocols that persist state.
+    Restarts,
+    /// The network is partitioned temporarily.
+    Partitions,
+    /// Processes are paused or slowed down temporarily.
+    Pauses,
+    /// Message latencies vary, which reorders messages.
+    Delays,
+    /// A few individual messages are delayed, and processes may be given priorities, to change the delivery order. Most
+    /// bugs need only a few specific reorderings to appear (Burckhardt et al. 2010).
+    TargetedDelays,
+    /// Links fail intermittently, so messages are lost. Some messages are duplicated.
+    Losses,
+    /// Clocks are skewed, drift and jump.
+    Clocks,
+    /// Disk writes take time, so a crash can interrupt one. Writes also fail on processes that are allowed to crash.
+    Disks,
+    /// Some processes are Byzantine. Applies only if links are authenticated and the protocol tolerates Byzantine
+    /// faults.
+    Byzantine,
+}
+
+impl FaultFamily {
+    /// All families, with their command-line names.
+    pub const ALL: [(&'static str, FaultFamily); 10] = [
+        ("crashes", FaultFamily::Crashes),
+        ("restarts", FaultFamily::Restarts),
+        ("partitions", FaultFamily::Partitions),
+        ("pauses", FaultFamily::Pauses),
+        ("delays", FaultFamily::Delays),
+        ("targeted-delays", FaultFamily::TargetedDelays),
+        ("losses", FaultFamily::Losses),
+        ("clocks", FaultFamily::Clocks),
+        ("disks", FaultFamily::Disks),
+        ("byzantine", FaultFamily::Byzantine),
+    ];
+
+    /// Returns the family's command-line name.
+    #[must_use]
+    pub fn name(self) -> &'static str {
+        let entry = FaultFamily::ALL.iter().find(|(_, family)| *family == self);
+        entry.map_or("", |(name, _)| name)
+    }
+}

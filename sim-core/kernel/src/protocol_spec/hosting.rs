@@ -1,0 +1,55 @@
+//! Third-party code in the nodes of a protocol.
+
+use crate::interposer::Interposer;
+
+/// The way in which the nodes of a protocol run third-party code.
+#[derive(Clone, Default)]
+pub struct Hosting {
+    /// The replacement for the operating system's entropy and clocks in the handlers of a hosted state machine. With an
+    /// interposer, each run starts on a new thread, because libraries keep their random state in thread-local storage.
+    pub interposer: Option<&'static dyn Interposer>,
+    /// The program that each node runs in a separate process.
+    pub program: Option<ExternalProgram>,
+}
+
+impl Hosting {
+    /// Runs the handlers with an [interposer](Hosting::interposer).
+    #[must_use]
+    pub const fn interposed(interposer: &'static dyn Interposer) -> Hosting {
+        Hosting {
+            interposer: Some(interposer),
+            program: None,
+        }
+    }
+
+    /// Runs each node as a separate process.
+    #[must_use]
+    pub const fn external(program: ExternalProgram) -> Hosting {
+        Hosting {
+            interposer: None,
+            program: Some(program),
+        }
+    }
+
+    /// Returns whether two runs with the same seed are expected to be identical.
+    #[must_use]
+    pub fn is_reproducible(&self) -> bool {
+        self.program.as_ref().is_none_or(|it| it.is_reproducible)
+    }
+}
+
+/// A program that the nodes of a scenario run.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ExternalProgram {
+    /// The path or name of the executable.
+    pub path: String,
+    /// The working directory, at which a relative `path` starts.
+    pub directory: std::path::PathBuf,
+    /// Whether the program runs in virtual time. A run in real time cannot be repeated.
+    pub is_reproducible: bool,
+}
+
+/// The payload of a panic with which a handler reports that it took too much real time. Another run would stop at a
+/// different event, so the run is not repeated.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RealTimeExceeded(pub String);

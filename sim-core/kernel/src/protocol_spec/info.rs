@@ -1,0 +1,183 @@
+//! The facts about a protocol that do not depend on its settings.
+
+use core::fmt;
+
+use super::FaultModel;
+use crate::property::Metric;
+
+/// The documentation and guarantees of a protocol. Set the fields that apply, followed by `..ProtocolInfo::DEFAULT`.
+#[derive(Clone, Copy, Debug)]
+pub struct ProtocolInfo {
+    /// The name used in scenarios, such as `EagerMulticast`.
+    pub name: &'static str,
+    /// A short description of the protocol.
+    pub description: &'static str,
+    /// The message complexity of one operation in a fault-free run.
+    pub messages: MessageComplexity,
+    /// The literature reference, such as `CGR 3.3`.
+    pub source: &'static str,
+    /// The layers of the protocol stack, from top to bottom.
+    pub layers: &'static [&'static str],
+    /// The node failures that the protocol tolerates. A run reports a fault outside this model. With
+    /// [`FaultModel::CrashRecovery`], `check --chaos` restarts nodes even if they persist nothing.
+    pub fault_model: FaultModel,
+    /// The properties that are guaranteed only in runs without message loss, late messages or crashes. When random
+    /// faults are injected, these properties are not checked unless they are explicitly requested.
+    pub fault_free_only: &'static [&'static str],
+    /// The port's properties that this protocol does not guarantee. They can still be asserted, but generated scenarios
+    /// omit them.
+    pub not_guaranteed: &'static [&'static str],
+    /// The names of the marks that can explain a violation, such as an expired timeout or a
+    /// truncated log. If the description of such a mark names a setting in backticks, a minimized scenario shows that
+    /// setting.
+    pub warning_marks: &'static [&'static str],
+    /// The gauges that the protocol reports, such as a queue length: `Metric::gauge(name, meaning)`.
+    pub gauges: &'static [Metric],
+    /// The template for new scenarios that use this protocol.
+    pub template: Template,
+    /// The top-level field that selects this protocol, if there is one.
+    pub shorthand: Option<Shorthand>,
+}
+
+impl ProtocolInfo {
+    /// The values of the optional fields: a crash-stop protocol that guarantees all properties of its port.
+    pub const DEFAULT: ProtocolInfo = ProtocolInfo::new("", "");
+
+    /// Creates metadata without a message complexity, a literature reference or a list of layers.
+    #[must_use]
+    pub const fn new(name: &'static str, description: &'static str) -> ProtocolInfo {
+        ProtocolInfo {
+            name,
+            description,
+            messages: MessageComplexity::Approximate("not stated"),
+            source: "",
+            layers: &[],
+            fault_model: FaultModel::CrashStop,
+            fault_free_only: &[],
+            not_guaranteed: &[],
+            warning_marks: &[],
+            gauges: &[],
+            template: Template::DEFAULT,
+            shorthand: None,
+        }
+    }
+}
+
+/// The message complexity of one operation, assuming no faults and no concurrent operations.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum MessageComplexity {
+    /// Exact costs that do not depend on message delays, one for each configuration of the protocol.
+    Exact(&'static [MessageCost]),
+    /// An approximate cost in words or as a formula, such as `2 per lease`.
+    Approximate(&'static str),
+}
+
+/// The exact cost of one operation. The formulas are scenario expressions over the number of nodes, `n`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct MessageCost {
+    /// The protocol arguments that this cost applies to, such as `originator: Textbook`. Empty if the cost applies to
+    /// the default arguments.
+    pub arguments: &'static str,
+    /// The number of messages between distinct processes.
+    pub to_others: &'static str,
+    /// The number of messages, including those that processes send to themselves.
+    pub with_self: &'static str,
+    /// The time until the last delivery, assuming that every message takes one time unit.
+    pub steps: &'static str,
+    /// The message kinds to count. An empty list counts all kinds. A protocol can use this list to exclude failure
+    /// detector traffic, for example.
+    pub kinds: &'static [&'static str],
+}
+
+impl MessageCost {
+    /// Creates the cost for the default arguments, counting all message kinds.
+    #[must_use]
+    pub const fn new(
+        to_others: &'static str,
+        with_self: &'static str,
+        steps: &'static str,
+    ) -> MessageCost {
+        MessageCost {
+            arguments: "",
+            to_others,
+            with_self,
+            steps,
+            kinds: &[],
+        }
+    }
+
+    /// Sets the protocol arguments that this cost applies to.
+    #[must_use]
+    pub const fn arguments(self, arguments: &'static str) -> MessageCost {
+        MessageCost { arguments, ..self }
+    }
+
+    /// Sets the message kinds to count.
+    #[must_use]
+    pub const fn kinds(self, kinds: &'static [&'static str]) -> MessageCost {
+        MessageCost { kinds, ..self }
+    }
+}
+
+/// Formats the number of messages between distinct processes: `n*(n-1); originator: Textbook n*n-1`.
+impl fmt::Display for MessageComplexity {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            MessageComplexity::Approximate(text) => f.write_str(text),
+            MessageComplexity::Exact(costs) => {
+                for (
+                    index,
+                    MessageCost {
+                        arguments,
+                        to_others,
+                        ..
+                    },
+                ) in costs.iter().enumerate()
+                {
+                    if index > 0 {
+                        f.write_str("; ")?;
+                    }
+                    if !arguments.is_empty() {
+                        write!(f, "{arguments} ")?;
+                    }
+                    f.write_str(to_others)?;
+                }
+                Ok(())
+            }
+        }
+    }
+}
+
+/// The settings that a newly generated scenario uses for a protocol. With these settings, the protocol's guarantees
+/// hold under all faults in its fault model.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Template {
+    /// The protocol parameters in scenario syntax, such as `order: ByKey`. Empty if the defaults are suitable.
+    pub parameters: &'static str,
+    /// The deadline for liveness assertions, in scenario syntax.
+    pub deadline: &'static str,
+}
+
+impl Template {
+    /// Default parameters and a deadline of one second.
+    pub const DEFAULT: Template = Template {
+        parameters: "",
+        deadline: "1s",
+    };
+
+    /// Default parameters and a deadline of ten seconds, for protocols that wait for timeouts.
+    pub const LONG_DEADLINE: Template = Template {
+        parameters: "",
+        deadline: "10s",
+    };
+}
+
+/// A top-level scenario field that selects a protocol and sets its only parameter, which has the same name. It
+/// replaces `protocol` and `nodes`, because the protocol's node groups determine the size of the cluster.
+#[derive(Clone, Copy, Debug)]
+pub struct Shorthand {
+    /// The name of the field.
+    pub field: &'static str,
+    /// The help text of the field.
+    pub help: &'static str,
+}

@@ -1,0 +1,65 @@
+//! The facts about a configured protocol that its metrics depend on.
+
+use crate::id::NodeId;
+use crate::time::SimDuration;
+
+/// The facts about a protocol's settings that are needed to measure it.
+#[derive(Default)]
+pub struct Instrumentation {
+    /// The duration of a round, if the protocol is round-based.
+    pub round_duration: Option<SimDuration>,
+    /// A node whose own requests need fewer messages than `ProtocolInfo::messages` states, such as a sequencer.
+    pub coordinator: Option<NodeId>,
+    /// The labels of the metrics, if the port has labeled metrics.
+    pub labels: Option<Box<dyn MetricLabels>>,
+}
+
+/// The parts of a system that can be measured separately.
+pub trait MetricLabels: Send + Sync {
+    /// Returns the labels that a metric accepts, such as `api` in `latency(api)`.
+    fn labels(&self, metric: &str) -> Vec<String>;
+
+    /// Returns the pairs of metric and label that [`MetricLabels::graph`] reads. Empty if there is no graph.
+    fn graph_metrics(&self) -> Vec<(&'static str, String)> {
+        Vec::new()
+    }
+
+    /// Returns the parts as a graph that shows their measurements.
+    fn graph(&self, _values: &dyn LabeledValues) -> LabeledGraph {
+        LabeledGraph::default()
+    }
+}
+
+/// The values of labeled metrics over a period of a run.
+pub trait LabeledValues {
+    /// Returns the length of the period in seconds.
+    fn seconds(&self) -> f64;
+
+    /// Returns the value of a count or a ratio, if it was measured.
+    fn value(&self, metric: &str, label: &str) -> Option<f64>;
+
+    /// Returns a percentile of a duration, if it has samples. `permille` is 990 for the 99th percentile.
+    fn percentile(&self, metric: &str, label: &str, permille: u16) -> Option<SimDuration>;
+}
+
+/// A directed acyclic graph with text on its vertices and edges.
+#[derive(Clone, Debug, Default)]
+pub struct LabeledGraph {
+    /// The title.
+    pub title: String,
+    /// A second line below the title.
+    pub subtitle: String,
+    /// The vertices. The first line of each label is the name.
+    pub vertices: Vec<Label>,
+    /// The edges, each with the index of its source and of its target. They must not form a cycle.
+    pub edges: Vec<(usize, usize, Label)>,
+}
+
+/// The text of a vertex or an edge.
+#[derive(Clone, Debug, Default)]
+pub struct Label {
+    /// The lines of text.
+    pub lines: Vec<String>,
+    /// Whether the vertex or edge is highlighted as overloaded or failing.
+    pub is_unhealthy: bool,
+}

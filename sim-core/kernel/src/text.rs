@@ -1,0 +1,113 @@
+//! [`Text`], a string payload that can be written directly in a scenario file.
+//!
+//! # Examples
+//!
+//! ```
+//! use kernel::text::Text;
+//!
+//! let greeting = Text::from("hello");
+//! assert_eq!(greeting.as_str(), "hello");
+//! assert_eq!(greeting.to_string(), r#""hello""#);
+//! ```
+
+use core::fmt;
+use std::sync::Arc;
+
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+
+/// A short, immutable, reference-counted string. A multicast to a million nodes stores it only once.
+#[derive(Clone, Debug, Eq, PartialOrd, Ord, Hash)]
+#[expect(
+    clippy::derived_hash_with_manual_eq,
+    reason = "the manual `eq` only adds a pointer comparison as a fast path"
+)]
+pub struct Text(Arc<str>);
+
+impl Text {
+    /// Returns the payload for repetition `n` of a workload entry, counting from 0: `hello 2` for `n` = 1.
+    #[must_use]
+    pub fn numbered(&self, n: u64) -> Text {
+        Text::from(format!("{} {}", self.as_str(), n + 1).as_str())
+    }
+
+    /// Returns the contents as a string slice.
+    #[must_use]
+    pub fn as_str(&self) -> &str {
+        &self.0
+    }
+}
+
+/// Compares pointers before contents. This fast path helps invariants, which compare whole logs after each event: most
+/// equal strings in those logs share an allocation.
+impl PartialEq for Text {
+    #[inline]
+    fn eq(&self, other: &Text) -> bool {
+        Arc::ptr_eq(&self.0, &other.0) || self.0 == other.0
+    }
+}
+
+impl From<&str> for Text {
+    fn from(text: &str) -> Text {
+        Text(text.into())
+    }
+}
+
+/// Returns whether `c` is safe to print unescaped. Control characters, bidirectional overrides and invisible characters
+/// are not.
+#[must_use]
+pub fn is_printable(c: char) -> bool {
+    !c.is_control()
+        && !matches!(c, '\u{200b}'..='\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2060}'..='\u{206f}' | '\u{feff}')
+}
+
+/// Formats the string in double quotes. Quotes and control characters are escaped so that each trace event stays on one
+/// line.
+impl fmt::Display for Text {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("\"")?;
+        for c in self.0.chars() {
+            match c {
+                '"' | '\\' => write!(f, "\\{c}")?,
+                '\n' => f.write_str("\\n")?,
+                c if c.is_control() => write!(f, "\\x{:02x}", u32::from(c))?,
+                c if !is_printable(c) => write!(f, "{}", c.escape_unicode())?,
+                c => write!(f, "{c}")?,
+            }
+        }
+        f.write_str("\"")
+    }
+}
+
+impl Serialize for Text {
+    fn serialize<S: Serializer>(&self, s: S) -> Result<S::Ok, S::Error> {
+        s.serialize_str(&self.0)
+    }
+}
+
+impl<'de> Deserialize<'de> for Text {
+    fn deserialize<D: Deserializer<'de>>(d: D) -> Result<Text, D::Error> {
+        struct Visitor;
+        impl serde::de::Visitor<'_> for Visitor {
+            type Value = Text;
+            fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+                f.write_str("text")
+            }
+            fn visit_str<E>(self, text: &str) -> Result<Text, E> {
+                Ok(text.into())
+            }
+        }
+        d.deserialize_str(Visitor)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Text;
+
+    /// A payload must not be able to hide or reorder the surrounding trace text.
+    #[test]
+    fn display_escapes_control_and_bidi_characters() {
+        let text = Text::from("a\"\n\u{1b}[31m\u{202e}b\u{2066}").to_string();
+        assert_eq!(text, r#""a\"\n\x1b[31m\u{202e}b\u{2066}""#);
+    }
+}

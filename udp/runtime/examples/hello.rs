@@ -1,0 +1,89 @@
+//! Runs a custom protocol over UDP. The program hosts two nodes, and one sends a message to the other.
+//!
+//! `cargo run -p stormglass-udp --example hello`
+
+use std::error::Error;
+use std::io::Write;
+use std::net::UdpSocket;
+
+use base::link::{ReliableLink, RetransmissionConfig};
+use kernel::prelude::*;
+use kernel::text::Text;
+use udp::peers::{Peer, Peers};
+
+/// A protocol that multicasts each request to the other nodes and delivers every message that it receives. It runs over
+/// a reliable link.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+struct Chat;
+
+/// The port: a request sends a string, and an indication delivers one.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+struct ChatPort;
+
+impl Port for ChatPort {
+    type Request = Text;
+    type Indication = Arrival<Text>;
+}
+
+impl Protocol for Chat {
+    type Offers = ChatPort;
+    type Needs = Link<Text, Reliable>;
+    type Timer = Never;
+    type Disk = ();
+
+    fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
+        match event {
+            Event::Boot(_) => (),
+            Event::Request(text) => fx.send(Group::Others, text),
+            Event::Indication(arrival) => fx.indicate(arrival),
+            Event::Timer(never) => match never {},
+        }
+    }
+}
+
+/// Builds a node's protocol stack: the chat protocol over a reliable link.
+fn chat() -> impl Node<Offers = ChatPort> {
+    Chat.over(ReliableLink::new(RetransmissionConfig::default()))
+}
+
+/// Starts two nodes, sends one message, and prints the message counts.
+pub fn main() -> Result<(), Box<dyn Error>> {
+    // Use two free ports on this host. A real deployment would call `Peers::read(Path::new("peers.ron"))?`.
+    let peers = local_peers()?;
+
+    let node0 = udp::host(NodeId(0), &peers, |_| chat())?;
+    let mut node1 = udp::host(NodeId(1), &peers, |_| chat())?;
+
+    node0.request(&Text::from("hello"))?;
+    let mut out = std::io::stdout();
+    if let Some(arrival) = node1.indications().next() {
+        writeln!(out, "node 1 received {arrival}")?;
+    }
+
+    // Each node keeps running until its last messages are acknowledged.
+    let (node0, node1) = (node0.stop()?.stats, node1.stop()?.stats);
+    writeln!(
+        out,
+        "node 0 sent {} messages, node 1 sent {}",
+        node0.messages.sent, node1.messages.sent
+    )?;
+    Ok(())
+}
+
+/// Returns a peer list with two free ports on the loopback interface.
+fn local_peers() -> Result<Peers, Box<dyn Error>> {
+    let sockets = [
+        UdpSocket::bind("127.0.0.1:0")?,
+        UdpSocket::bind("127.0.0.1:0")?,
+    ];
+    let mut peers = Vec::new();
+    for (id, socket) in (0..).map(NodeId).zip(&sockets) {
+        let address = socket.local_addr()?;
+        peers.push(Peer {
+            id,
+            address,
+            key: None,
+        });
+    }
+    Ok(Peers::new("hello", None, &peers)?)
+}

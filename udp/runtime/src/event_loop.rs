@@ -1,0 +1,360 @@
+//! The event loop: feeds time and inbound messages to an engine and dispatches the engine's outputs.
+//!
+//! A loop that was suspended must not mistake its own pause for a failure of its peers. After a pause, the loop first
+//! drains its sockets. It shortens each message's simulated delay by the time that the message waited in the socket.
+//! The engine then delivers those messages before it fires overdue timers. If the whole cluster runs in this loop, the
+//! clock skips the pause.
+//!
+//! Outputs are first persisted, then recorded, then sent.
+//!
+//! `Pacer` owns the clock, `Transport` owns the sockets, and `Journal` owns the database and the recording.
+//! `Termination` decides when the run ends.
+
+mod config;
+mod error;
+mod journal;
+mod listener;
+mod pacer;
+mod termination;
+#[cfg(test)]
+mod tests;
+mod transport;
+
+use std::io;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+
+use engine::sim::{AnyEngine, BootState, InputError, Output};
+use kernel::time::{SimDuration, SimTime};
+
+use crate::clock::Clock;
+use crate::platform;
+use crate::recording::{Entry, RecordingWriter};
+use crate::stats::{LoopStats, ReceiveOutcome};
+use crate::store::Store;
+
+pub use config::{BoundSockets, TransportConfig};
+pub use error::LoopError;
+pub use listener::{Listener, LoopCommand, LoopStatus};
+pub use termination::LoopOutcome;
+
+use journal::{Journal, first_batch_len};
+use pacer::Pacer;
+use termination::Termination;
+use transport::Transport;
+
+/// Maximum number of datagrams to read in an iteration that started late.
+const MAX_LATE_READS: usize = 16_384;
+/// Memory limit for in-flight messages and pending timers, in bytes. Above the limit, inbound messages are dropped, so
+/// a flood of delayed messages cannot exhaust memory.
+const INBOX_MAX: u64 = 1 << 30;
+/// Interval between metrics reports.
+const METRICS_INTERVAL: SimDuration = SimDuration::from_secs(1);
+
+/// An event loop that runs some or all nodes of a cluster on real sockets.
+pub struct EventLoop<'a> {
+    engine: &'a mut AnyEngine<'static>,
+    pacer: Pacer,
+    transport: Transport,
+    journal: Journal,
+    termination: Termination,
+    /// Time of the last local activity.
+    last_activity: SimTime,
+    /// Time of the last metrics report.
+    last_report: SimTime,
+    /// Whether the local nodes were quiescent, with all their messages sent, before the time limit.
+    was_quiescent: bool,
+}
+
+impl<'a> EventLoop<'a> {
+    fn new(
+        transport: Transport,
+        engine: &'a mut AnyEngine<'static>,
+        clock: Clock,
+    ) -> EventLoop<'a> {
+        let is_whole_cluster = transport.has_all_nodes();
+        EventLoop {
+            termination: Termination::new(engine.limits(), is_whole_cluster),
+            engine,
+            pacer: Pacer::new(clock),
+            transport,
+            journal: Journal::default(),
+            last_activity: SimTime::ZERO,
+            last_report: SimTime::ZERO,
+            was_quiescent: false,
+        }
+    }
+
+    /// Persists the nodes' disk writes in `store`.
+    #[must_use]
+    pub fn with_store(mut self, store: Store) -> Self {
+        self.journal.set_store(store);
+        self
+    }
+
+    /// Records all inputs and outputs.
+    #[must_use]
+    pub fn with_recording(mut self, recording: RecordingWriter) -> Self {
+        self.journal.set_recording(recording);
+        self
+    }
+
+    /// Starts the nodes from the given boot states and runs until the run ends. Does not finalize the engine.
+    ///
+    /// # Errors
+    /// Fails on an unrecoverable file, socket or database error.
+    pub fn run(
+        mut self,
+        boot_states: &[BootState],
+        listener: &mut dyn Listener,
+    ) -> Result<LoopOutcome, LoopError> {
+        self.start(boot_states)?;
+        self.dispatch_outputs(listener)?;
+        while !self.termination.is_reached() {
+            let now = self.pacer.begin_iteration();
+            self.receive_messages(now)?;
+            self.submit_requests(now, listener)?;
+            self.advance(now)?;
+            self.dispatch_outputs(listener)?;
+            self.report_metrics(now, listener);
+            self.check_termination(now, listener)?;
+            self.wait(now, listener)?;
+        }
+        self.finish(listener)
+    }
+
+    fn start(&mut self, boot_states: &[BootState]) -> Result<(), LoopError> {
+        while let Some(remaining) = self.pacer.until_start() {
+            self.transport.wait(remaining)?;
+        }
+        self.last_activity = self.pacer.now();
+        platform::reduce_timer_slack();
+        for boot_state in boot_states {
+            self.transport
+                .set_incarnation(boot_state.node, boot_state.incarnation);
+        }
+        self.journal
+            .record(|| Entry::Started(boot_states.to_vec()))?;
+        match self.call_engine(|engine| engine.start(boot_states)) {
+            Some(Err(_)) => Err(LoopError::Decode(
+                "cannot decode the stored state: it was written by a different version of the protocol",
+            )),
+            Some(Ok(())) | None => Ok(()),
+        }
+    }
+
+    /// Makes an engine call that runs protocol code. If the protocol panics, ends the run and returns `None`.
+    fn call_engine<T>(&mut self, call: impl FnOnce(&mut AnyEngine<'static>) -> T) -> Option<T> {
+        let result = catch_unwind(AssertUnwindSafe(|| call(self.engine)));
+        result
+            .map_err(|payload| self.termination.record_panic(payload))
+            .ok()
+    }
+
+    /// Passes inbound messages to the engine. Reads one batch of datagrams, or drains the sockets if this iteration
+    /// started late.
+    fn receive_messages(&mut self, now: SimTime) -> io::Result<()> {
+        let mut total_read = 0;
+        loop {
+            let batch_size = self.transport.receive(now, |mut packet| {
+                if self.engine.pending_bytes() > INBOX_MAX {
+                    return Ok(ReceiveOutcome::InboxFull);
+                }
+                packet.delay = self.pacer.remaining_delay(packet.delay);
+                if let Err(reason) = self.engine.receive(now, &packet) {
+                    return Ok(ReceiveOutcome::Rejected(reason));
+                }
+                self.last_activity = now;
+                self.journal.record(|| Entry::Received(now, packet))?;
+                Ok(ReceiveOutcome::Accepted)
+            })?;
+            total_read += batch_size;
+            if batch_size == 0 || !self.pacer.is_late() || total_read > MAX_LATE_READS {
+                return Ok(());
+            }
+        }
+    }
+
+    /// Submits the listener's pending requests to their nodes.
+    fn submit_requests(
+        &mut self,
+        now: SimTime,
+        listener: &mut dyn Listener,
+    ) -> Result<(), LoopError> {
+        for (node, request) in listener.requests() {
+            self.journal
+                .record(|| Entry::Requested(now, node, request.clone()))?;
+            match self.call_engine(|engine| engine.submit_request(now, node, &request)) {
+                Some(Err(InputError::Malformed)) => {
+                    let reason = "the protocol cannot decode a request";
+                    return Err(LoopError::Decode(reason));
+                }
+                Some(_) => self.last_activity = now,
+                None => break,
+            }
+        }
+        Ok(())
+    }
+
+    /// Executes all events that are due.
+    fn advance(&mut self, now: SimTime) -> io::Result<()> {
+        // A part of a cluster waits until the time limit, because its peers may still send. That wait is not activity.
+        if now >= self.termination.deadline() && self.was_quiescent && self.last_activity < now {
+            self.termination.stop_quiescent(Some(self.last_activity));
+        }
+        let next = self.engine.next_at();
+        let is_due = now >= self.termination.deadline() || next.is_some_and(|time| time <= now);
+        if !is_due || self.termination.is_reached() {
+            return Ok(());
+        }
+        self.journal.record(|| Entry::Advanced(now))?;
+        if let Some(Some(stop_reason)) = self.call_engine(|engine| engine.advance(now)) {
+            self.termination.stop(stop_reason);
+        }
+        self.last_activity = now;
+        Ok(())
+    }
+
+    /// Dispatches the engine's outputs to the disk, the recording and the network. Outputs take effect in order: a disk
+    /// write is committed only after all earlier outputs have been released, and later outputs are released only after
+    /// the write is durable. A crash at any point therefore preserves a prefix of the outputs.
+    fn dispatch_outputs(&mut self, listener: &mut dyn Listener) -> Result<(), LoopError> {
+        // Update the addresses after receiving and before sending, so that a response never goes to an outdated
+        // address.
+        if let Some(addresses) = listener.new_addresses() {
+            self.transport.set_addresses(addresses);
+        }
+        let mut outputs = std::mem::take(self.engine.outputs());
+        while !outputs.is_empty() {
+            let remaining = outputs.split_off(first_batch_len(&outputs));
+            self.journal.persist_batch(&mut outputs)?;
+            self.forward_outputs(&mut outputs, listener)?;
+            if !remaining.is_empty() {
+                outputs = remaining;
+            }
+        }
+        // Reuse the allocation.
+        *self.engine.outputs() = outputs;
+        self.journal.compact(|node| self.engine.disk(node))?;
+        self.journal.flush()?;
+        Ok(self.transport.send()?)
+    }
+
+    /// Forwards outputs to the network and the listener. The caller must have persisted and recorded them.
+    fn forward_outputs(
+        &mut self,
+        outputs: &mut Vec<Output>,
+        listener: &mut dyn Listener,
+    ) -> io::Result<()> {
+        let mut crashed = Vec::new();
+        for output in outputs.drain(..) {
+            match output {
+                Output::Sent(packet) => self.transport.enqueue(packet),
+                Output::Indicated(node, bytes) => {
+                    listener.on_indication(self.last_activity, node, &bytes)
+                }
+                Output::Restarted(node, incarnation) => {
+                    self.transport.set_incarnation(node, incarnation)
+                }
+                Output::Crashed(node, fault) => crashed.push((node, fault, None)),
+                Output::RestartScheduled {
+                    node,
+                    at: time,
+                    disk_lost,
+                } => {
+                    if let Some(last) = crashed
+                        .last_mut()
+                        .filter(|(crashed_node, ..)| *crashed_node == node)
+                    {
+                        last.2 = Some((time, disk_lost));
+                    }
+                }
+                Output::Wrote(..) | Output::DiskLost(_) => (),
+            }
+        }
+        self.transport.send()?;
+        // The listener may kill this process in response to a crash, so send all earlier outputs first.
+        for (node, fault, restart) in crashed {
+            listener.on_crash(node, fault, restart);
+        }
+        Ok(())
+    }
+
+    /// Reports the status to the listener and applies the command that it returns.
+    fn check_termination(&mut self, now: SimTime, listener: &mut dyn Listener) -> io::Result<()> {
+        let (sent, received) = self.transport.sent_and_received();
+        let status = LoopStatus {
+            now,
+            is_quiescent: self.engine.is_quiescent() && !self.transport.has_backlog(),
+            last_activity: self.last_activity,
+            sent,
+            received,
+        };
+        if self.last_activity == now || !self.was_quiescent {
+            self.was_quiescent =
+                status.is_quiescent && self.pacer.now() < self.termination.deadline();
+        }
+        let command = listener.command(&status);
+        if matches!(command, LoopCommand::Drain(_)) && !self.termination.is_draining() {
+            self.journal.record(|| Entry::Interrupted(now))?;
+        }
+        if self
+            .termination
+            .decide(command, &status, listener.is_open())
+        {
+            self.journal.record(|| Entry::WorkloadStopped)?;
+            self.engine.stop_workload();
+        }
+        Ok(())
+    }
+
+    /// Blocks until input arrives or an event is due. Returns immediately if the run has ended.
+    fn wait(&mut self, now: SimTime, listener: &dyn Listener) -> io::Result<()> {
+        if self.termination.is_reached() {
+            return Ok(());
+        }
+        let end = self.termination.deadline();
+        let next = self.engine.next_at().map_or(end, |time| time.min(end));
+        let remaining = self.pacer.next_timeout(now, next);
+        self.transport.wait(remaining)?;
+        self.pacer
+            .resume(self.termination.is_isolated(listener.is_open()));
+        Ok(())
+    }
+
+    fn finish(mut self, listener: &mut dyn Listener) -> Result<LoopOutcome, LoopError> {
+        if self.termination.has_idle_time_left() {
+            let end = self.termination.deadline();
+            self.journal.record(|| Entry::Advanced(end))?;
+            self.engine.advance(end);
+            self.dispatch_outputs(listener)?;
+        }
+        let (stop_reason, quiescent_since) = self.termination.reason();
+        self.journal
+            .record(|| Entry::Ended(stop_reason, quiescent_since))?;
+        self.journal.flush()?;
+        let stats = self.stats();
+        listener.on_metrics(self.pacer.now(), &stats, self.engine.counters());
+        Ok(self.termination.into_outcome(stats))
+    }
+
+    /// Reports metrics to the listener once per second.
+    fn report_metrics(&mut self, now: SimTime, listener: &mut dyn Listener) {
+        if now >= self.last_report.after(METRICS_INTERVAL) {
+            self.last_report = now;
+            listener.on_metrics(now, &self.stats(), self.engine.counters());
+        }
+    }
+
+    /// Returns a snapshot of the counters.
+    fn stats(&self) -> LoopStats {
+        let mut stats = LoopStats::default();
+        self.pacer.fill_stats(&mut stats);
+        self.transport.fill_stats(&mut stats);
+        let violation = stats.violated_invariant();
+        assert!(
+            violation.is_none(),
+            "accounting invariant violated: {violation:?}"
+        );
+        stats
+    }
+}

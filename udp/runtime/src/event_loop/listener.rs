@@ -1,0 +1,84 @@
+//! The interface between an event loop and its caller, which submits requests, receives indications and stops the loop.
+
+use std::net::SocketAddr;
+
+use engine::sim::Counters;
+use kernel::id::NodeId;
+use kernel::time::{SimDuration, SimTime};
+
+use crate::stats::LoopStats;
+
+/// Idle time after which messages that have not arrived are considered lost.
+const GRACE_PERIOD: SimDuration = SimDuration::from_millis(200);
+
+/// A command from the listener to the event loop.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum LoopCommand {
+    /// Continue running.
+    Continue,
+    /// Stop the workload, then end at quiescence or after this timeout, whichever comes first.
+    Drain(SimDuration),
+    /// End immediately. Holds the time at which the system became quiescent, or `None` if it is not quiescent.
+    Stop(Option<SimTime>),
+}
+
+/// The status that the event loop reports on every iteration.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct LoopStatus {
+    /// The current time.
+    pub now: SimTime,
+    /// Whether the loop has no in-flight messages, pending timers or scheduled events.
+    pub is_quiescent: bool,
+    /// Time of the last local activity.
+    pub last_activity: SimTime,
+    /// Number of messages sent, counted once per receiver.
+    pub sent: u64,
+    /// Number of messages received.
+    pub received: u64,
+}
+
+impl LoopStatus {
+    /// Returns whether the loop is quiescent and every sent message has arrived or is considered lost.
+    pub(super) fn is_drained(&self) -> bool {
+        let all_received = self.sent == self.received;
+        self.is_quiescent && (all_received || self.now.since(self.last_activity) > GRACE_PERIOD)
+    }
+}
+
+/// Callbacks that observe and control an event loop. The default implementations do nothing.
+pub trait Listener {
+    /// Returns the command for the loop. Called on every iteration.
+    fn command(&mut self, _: &LoopStatus) -> LoopCommand {
+        LoopCommand::Continue
+    }
+
+    /// Returns the requests to submit, as pairs of a node and an encoded request.
+    fn requests(&mut self) -> Vec<(NodeId, Vec<u8>)> {
+        Vec::new()
+    }
+
+    /// Returns the address of every node, indexed by node id. Returns `None` if no address has changed since the last
+    /// call.
+    fn new_addresses(&mut self) -> Option<Vec<SocketAddr>> {
+        None
+    }
+
+    /// Returns whether more requests may follow. If so, quiescence does not end the run.
+    fn is_open(&self) -> bool {
+        false
+    }
+
+    /// Receives an encoded indication from a node's port, with its time.
+    fn on_indication(&mut self, _: SimTime, _: NodeId, _: &[u8]) {}
+
+    /// Reports that a node crashed, with the index of the fault that caused it. All of the node's earlier outputs have
+    /// been released. If the node will restart, the last argument holds the restart time and whether the node loses its
+    /// disk.
+    fn on_crash(&mut self, _: NodeId, _: u32, _: Option<(SimTime, bool)>) {}
+
+    /// Receives metrics once per second.
+    fn on_metrics(&mut self, _: SimTime, _: &LoopStats, _: &Counters) {}
+}
+
+/// A listener that does nothing.
+impl Listener for () {}

@@ -1,0 +1,160 @@
+//! Termination conditions of an event loop.
+
+use std::any::Any;
+
+use engine::sim::StopReason;
+use kernel::time::SimTime;
+
+use super::{LoopCommand, LoopStatus};
+use crate::stats::LoopStats;
+
+/// The outcome of running an event loop.
+#[derive(Debug)]
+pub struct LoopOutcome {
+    /// The reason that the run ended.
+    pub stop_reason: StopReason,
+    /// The time at which the system became quiescent, or `None` if it never did.
+    pub quiescent_since: Option<SimTime>,
+    /// Whether the listener requested a graceful shutdown.
+    pub shutdown_requested: bool,
+    /// The panic payload, if a protocol panicked.
+    pub panic: Option<Box<dyn Any + Send>>,
+    /// The final counters.
+    pub stats: LoopStats,
+}
+
+/// The termination conditions of a run and their current state.
+pub(super) struct Termination {
+    /// The time limit of the run.
+    deadline: SimTime,
+    /// Whether the run ends as soon as the system is quiescent.
+    stop_when_quiescent: bool,
+    /// Whether the whole cluster runs in this loop, so that local quiescence implies global quiescence.
+    is_whole_cluster: bool,
+    /// The deadline of a requested graceful shutdown. The run continues until quiescence or this time, whichever comes
+    /// first.
+    drain_until: Option<SimTime>,
+    /// The stop reason, and the time at which the system became quiescent (`None` if it never did). Only the first
+    /// reason is kept.
+    reason: Option<(StopReason, Option<SimTime>)>,
+    /// The panic payload, if a protocol panicked. A panic overrides any other stop reason.
+    panic: Option<Box<dyn Any + Send>>,
+}
+
+impl Termination {
+    /// Creates the termination state from the engine's limits.
+    pub(super) const fn new(
+        (deadline, stop_when_quiescent): (SimTime, bool),
+        is_whole_cluster: bool,
+    ) -> Termination {
+        Termination {
+            deadline,
+            stop_when_quiescent,
+            is_whole_cluster,
+            drain_until: None,
+            reason: None,
+            panic: None,
+        }
+    }
+
+    /// Returns whether the run has ended.
+    pub(super) const fn is_reached(&self) -> bool {
+        self.reason.is_some() || self.panic.is_some()
+    }
+
+    /// Returns whether a graceful shutdown has been requested.
+    pub(super) const fn is_draining(&self) -> bool {
+        self.drain_until.is_some()
+    }
+
+    /// Returns the time limit of the run.
+    pub(super) const fn deadline(&self) -> SimTime {
+        self.deadline
+    }
+
+    /// Returns `true` if no input can arrive from outside this loop. `is_open` indicates that the listener may still
+    /// submit requests.
+    pub(super) const fn is_isolated(&self, is_open: bool) -> bool {
+        self.is_whole_cluster && !is_open
+    }
+
+    /// Ends the run with the given reason.
+    pub(super) fn stop(&mut self, stop_reason: StopReason) {
+        self.reason.get_or_insert((stop_reason, None));
+    }
+
+    /// Ends the run because a protocol panicked.
+    pub(super) fn record_panic(&mut self, payload: Box<dyn Any + Send>) {
+        self.panic = Some(payload);
+    }
+
+    /// Ends the run. `since` is the time at which the system became quiescent, if known.
+    pub(super) fn stop_quiescent(&mut self, since: Option<SimTime>) {
+        let stop_reason = if self.stop_when_quiescent && since.is_some() {
+            StopReason::Quiescent
+        } else {
+            StopReason::Time
+        };
+        self.reason.get_or_insert((stop_reason, since));
+    }
+
+    /// Decides after an iteration whether the run has ended. `is_open` indicates that the listener may still submit
+    /// requests. Returns true if the workload must stop now.
+    pub(super) fn decide(
+        &mut self,
+        command: LoopCommand,
+        status: &LoopStatus,
+        is_open: bool,
+    ) -> bool {
+        let is_done = status.is_drained() && !is_open;
+        let mut stop_workload = false;
+        match command {
+            LoopCommand::Continue => (),
+            LoopCommand::Stop(quiescent_since) => self.stop_quiescent(quiescent_since),
+            LoopCommand::Drain(_) if self.drain_until.is_some() => (),
+            // The system is already idle, so the shutdown interrupts nothing.
+            LoopCommand::Drain(_) if is_done => {
+                self.drain_until = Some(status.now);
+                self.stop_quiescent(Some(status.last_activity));
+            }
+            LoopCommand::Drain(timeout) => {
+                self.drain_until = Some(status.now.after(timeout));
+                stop_workload = true;
+            }
+        }
+        if is_done && self.is_whole_cluster {
+            self.stop_quiescent(Some(status.last_activity));
+        }
+        let is_drained = |deadline| status.now >= deadline || status.is_drained();
+        if self.drain_until.is_some_and(is_drained) {
+            self.stop(StopReason::Time);
+        }
+        stop_workload
+    }
+
+    /// Returns the stop reason and the time at which the system became quiescent.
+    pub(super) fn reason(&self) -> (StopReason, Option<SimTime>) {
+        match self.reason {
+            Some(reason) if self.panic.is_none() => reason,
+            _ => (StopReason::Panicked, None),
+        }
+    }
+
+    /// Returns whether only idle time remains until the time limit. The loop can skip that time.
+    pub(super) fn has_idle_time_left(&self) -> bool {
+        let (_, quiescent_since) = self.reason();
+        quiescent_since.is_some() && !self.stop_when_quiescent
+    }
+
+    /// Builds the outcome of the run with the final counters.
+    pub(super) fn into_outcome(self, stats: LoopStats) -> LoopOutcome {
+        let (stop_reason, quiescent_since) = self.reason();
+        LoopOutcome {
+            stop_reason,
+            quiescent_since,
+            shutdown_requested: self.drain_until.is_some(),
+            panic: self.panic,
+            stats,
+        }
+    }
+}

@@ -1,0 +1,316 @@
+//! Runs a custom protocol over UDP. Each node runs its event loop in a dedicated thread and exchanges requests and
+//! indications through channels.
+//!
+//! ```no_run
+//! # use std::path::Path;
+//! # use base::link::{ReliableLink, RetransmissionConfig};
+//! # use kernel::prelude::*;
+//! # use kernel::text::Text;
+//! # use udp::peers::Peers;
+//! # fn main() -> Result<(), Box<dyn std::error::Error>> {
+//! # let link = RetransmissionConfig::default();
+//! let peers = Peers::read(Path::new("peers.ron"))?;
+//! let mut node = udp::host(NodeId(0), &peers, move |_| ReliableLink::<Text>::new(link))?;
+//! node.request(&Transmit { to: Group::Others, msg: Text::from("hello") })?;
+//! for Arrival { from, msg } in node.indications() {
+//!     println!("{from}: {msg}");
+//! }
+//! # Ok(())
+//! # }
+//! ```
+//!
+//! See `examples/hello.rs` for a complete program. The node uses the simulator's engine, without simulated network
+//! behavior or fault injection.
+//!
+//! All queues are bounded:
+//!
+//! * Up to [`REQUESTS_MAX`] requests are queued for the loop. Beyond that, [`NodeHandle::request`] blocks.
+//! * Up to [`Host::indications_max`] indications are queued for the application. On overflow, the node stops with
+//!   [`HostError::IndicationQueueFull`], because protocols tolerate crashes but not silently lost deliveries.
+//! * In-flight messages and pending timers may use up to [`MEMORY_MAX`] bytes.
+//! * Datagrams and messages have the limits of [`crate::wire`]. The send queue holds up to [`MAX_SEND_QUEUE_BYTES`] bytes.
+
+mod error;
+mod event_numbers;
+mod handle;
+mod listener;
+mod runner;
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+
+use base::link::Keyring;
+use engine::sim::{BootState, InstanceConfig, Sim};
+use engine::trace::MODEL_VERSION;
+use kernel::id::NodeId;
+use kernel::protocol::Node;
+use kernel::time::{SimDuration, SimTime};
+
+use crate::event_loop::{BoundSockets, TransportConfig};
+use crate::keys::{SecretKey, StaticKeys};
+use crate::peers::Peers;
+use crate::recording::{self, Header, RecordingWriter, ReplayResult};
+use crate::store::{Identity, OpenMode, Store, StoreError};
+use crate::wire::WireLimits;
+
+pub use crate::outbox::MAX_SEND_QUEUE_BYTES;
+pub use error::HostError;
+pub use event_numbers::first_event_number;
+pub use handle::{NodeHandle, RequestSender, StoppedNode};
+
+use runner::{NodeRunner, setup};
+
+/// Capacity of the request queue.
+pub const REQUESTS_MAX: usize = 1_024;
+/// Default capacity of the indication queue.
+pub const INDICATIONS_MAX: usize = 65_536;
+/// Memory limit for in-flight messages and pending timers, in bytes.
+pub const MEMORY_MAX: u64 = 1 << 30;
+/// Default time that a stopping node may take to become quiescent.
+pub const DEFAULT_DRAIN_TIMEOUT: SimDuration = SimDuration::from_secs(1);
+
+/// Runs node `me` of a cluster in a dedicated thread, with the protocol that `program` builds. See [`Host`] for more
+/// options.
+///
+/// # Errors
+/// Fails if the node cannot start. See [`Host::start`].
+pub fn host<P: Node>(
+    me: NodeId,
+    peers: &Peers,
+    program: impl Fn(&NodeContext) -> P + Send + 'static,
+) -> Result<NodeHandle<P::Offers>, HostError> {
+    Host::new(me, peers).start(program)
+}
+
+/// The context passed to the function that builds a node's protocol.
+#[derive(Clone, Debug)]
+pub struct NodeContext {
+    /// The id of this node.
+    pub me: NodeId,
+    /// Number of nodes in the cluster.
+    pub nodes: u32,
+    /// The keys that this node shares with its peers, if [`Host::key`] was called.
+    pub keys: Option<Keyring>,
+}
+
+/// A builder that configures and starts a node.
+///
+/// ```no_run
+/// # use std::path::Path;
+/// # use base::link::{AuthenticFairLoss, Authenticator, ReliableLink, RetransmissionConfig};
+/// # use kernel::prelude::*;
+/// # use kernel::text::Text;
+/// # use udp::{Host, keys::SecretKey, peers::Peers, store::OpenMode};
+/// # fn main() -> Result<(), Box<dyn std::error::Error>> {
+/// # let link = RetransmissionConfig::default();
+/// let peers = Peers::read(Path::new("keys/peers.ron"))?;
+/// let node = Host::new(NodeId(0), &peers)
+///     .key(SecretKey::read(Path::new("keys/node-0.key"))?)
+///     .state("n0.redb", OpenMode::Fresh)
+///     .recording("n0.recording")
+///     .start(move |context| {
+///         let keyring = context.keys.clone().expect("the host should have a key");
+///         ReliableLink::<Text, AuthenticFairLoss>::new(link).over(Authenticator::new(keyring))
+///     })?;
+/// # Ok(())
+/// # }
+/// ```
+#[derive(Debug)]
+pub struct Host<'a> {
+    me: NodeId,
+    peers: &'a Peers,
+    key: Option<SecretKey>,
+    state: Option<(PathBuf, OpenMode)>,
+    name: Option<String>,
+    recording: Option<PathBuf>,
+    indications_max: usize,
+    drain_timeout: SimDuration,
+}
+
+impl<'a> Host<'a> {
+    /// Creates a builder for node `me` of the cluster that `peers` describes.
+    #[must_use]
+    pub fn new(me: NodeId, peers: &'a Peers) -> Host<'a> {
+        Host {
+            me,
+            peers,
+            key: None,
+            state: None,
+            name: None,
+            recording: None,
+            indications_max: INDICATIONS_MAX,
+            drain_timeout: DEFAULT_DRAIN_TIMEOUT,
+        }
+    }
+
+    /// Sets the node's secret key. Every datagram is then [authenticated and encrypted](crate::encryption). The state file
+    /// and the recording are not encrypted. The protocol gets a shared key for each peer in [`NodeContext::keys`].
+    #[must_use]
+    pub fn key(mut self, secret: SecretKey) -> Self {
+        self.key = Some(secret);
+        self
+    }
+
+    /// Persists the node's incarnation number and disk writes in the file at `path`. A node without a state file must
+    /// not restart, because its peers would mistake it for the previous incarnation and drop its messages as
+    /// duplicates.
+    #[must_use]
+    pub fn state(mut self, path: impl Into<PathBuf>, mode: OpenMode) -> Self {
+        self.state = Some((path.into(), mode));
+        self
+    }
+
+    /// Sets the protocol name stored in the state file. Opening the file under another name fails. Default: the name of
+    /// the protocol's type.
+    #[must_use]
+    pub fn protocol_name(mut self, name: impl Into<String>) -> Self {
+        self.name = Some(name.into());
+        self
+    }
+
+    /// Records all inputs and outputs for [`Host::replay`]. The file must not exist.
+    #[must_use]
+    pub fn recording(mut self, path: impl Into<PathBuf>) -> Self {
+        self.recording = Some(path.into());
+        self
+    }
+
+    /// Sets the capacity of the indication queue. The minimum is 1.
+    #[must_use]
+    pub fn indications_max(mut self, capacity: usize) -> Self {
+        self.indications_max = capacity.max(1);
+        self
+    }
+
+    /// Sets how long [`NodeHandle::stop`] waits for the node to become quiescent.
+    #[must_use]
+    pub fn drain_timeout(mut self, timeout: SimDuration) -> Self {
+        self.drain_timeout = timeout;
+        self
+    }
+
+    /// Starts the node. On return, the socket is bound, the state file is open, and the new incarnation number is
+    /// durable.
+    ///
+    /// The protocol is built in the thread that runs it. A panic stops the node, and [`NodeHandle::stop`] reports it.
+    ///
+    /// # Errors
+    /// Fails if the node is not in the peer list, its key is missing or belongs to another node, its address cannot be
+    /// bound, or the state or recording file cannot be used.
+    pub fn start<P: Node>(
+        self,
+        program: impl Fn(&NodeContext) -> P + Send + 'static,
+    ) -> Result<NodeHandle<P::Offers>, HostError> {
+        let context = self.node_context()?;
+        let sockets = BoundSockets::new(self.transport_config())?;
+        let (store, boot_state) = self.next_incarnation(std::any::type_name::<P>())?;
+        let instance = InstanceConfig {
+            disable_network_model: true,
+            local_nodes: BTreeSet::from([self.me]),
+            start_time: SimTime::ZERO,
+            choice_seed: crate::entropy()?,
+            number_offset: first_event_number(self.me, boot_state.incarnation)?,
+            injected_faults: BTreeSet::new(),
+        };
+        let header = self.header(context.nodes, instance.clone());
+        let recording = self.recording.as_ref();
+        let recording = recording.map(|path| RecordingWriter::create(path, header));
+        let (mut handle, listener) = NodeHandle::connect(&self, &sockets);
+        let runner = NodeRunner {
+            context,
+            boot_state,
+            instance,
+            sockets,
+            store,
+            recording: recording.transpose()?,
+            listener,
+        };
+        handle.spawn(self.me, move || runner.run(program))?;
+        Ok(handle)
+    }
+
+    /// Replays a node's recording against the same protocol and compares all outputs byte for byte.
+    ///
+    /// # Errors
+    /// Fails if the recording cannot be read or was made with another node or key.
+    pub fn replay<P: Node>(
+        self,
+        path: &Path,
+        program: impl Fn(&NodeContext) -> P + 'static,
+    ) -> Result<ReplayResult, HostError> {
+        let context = self.node_context()?;
+        let recorded = recording::read(path)?;
+        let instance = recorded.header.instance.clone();
+        let expected = self.header(context.nodes, instance.clone());
+        if recorded.header != expected || instance.local_nodes != BTreeSet::from([self.me]) {
+            return Err(HostError::RecordingMismatch(path.to_owned()));
+        }
+        let mut engine = Sim::real_time(setup(context.nodes), instance, move |_| program(&context));
+        Ok(recording::replay(&recorded, &mut engine))
+    }
+
+    fn node_context(&self) -> Result<NodeContext, HostError> {
+        let nodes = u32::try_from(self.peers.peers().len()).unwrap_or(u32::MAX);
+        if self.me.0 >= nodes {
+            let me = self.me;
+            return Err(HostError::NoSuchNode { me, nodes });
+        }
+        let keys = match (&self.key, self.peers.keys()) {
+            (None, None) => None,
+            (None, Some(_)) => return Err(HostError::MissingSecretKey),
+            (Some(_), None) => return Err(HostError::MissingPublicKeys),
+            (Some(secret), Some(public_keys)) => {
+                Some(secret.derive_keyring(self.peers.cluster(), self.me, &public_keys)?)
+            }
+        };
+        Ok(NodeContext {
+            me: self.me,
+            nodes,
+            keys,
+        })
+    }
+
+    /// Returns the node's transport configuration.
+    fn transport_config(&self) -> TransportConfig {
+        let secret = self.key.as_ref();
+        let public = self.peers.keys().unwrap_or_default();
+        TransportConfig {
+            keys: secret.map(|secret| StaticKeys::new(self.me, secret, &public)),
+            cluster: self.peers.cluster().to_owned(),
+            addresses: self.peers.addresses(),
+            group: self.peers.multicast(),
+            local_nodes: BTreeSet::from([self.me]),
+            limits: WireLimits::DEFAULT,
+        }
+    }
+
+    /// Opens the node's stable storage, if it has any, and persists its next incarnation number. Returns the store and
+    /// the boot state.
+    fn next_incarnation(&self, program: &str) -> Result<(Option<Store>, BootState), StoreError> {
+        let Some((path, mode)) = &self.state else {
+            return Ok((None, BootState::initial(self.me)));
+        };
+        let identity = Identity {
+            cluster: self.peers.cluster().to_owned(),
+            program: self.name.as_deref().unwrap_or(program).to_owned(),
+        };
+        let mut store = Store::open(path, &identity, &[self.me], *mode)?;
+        let boot_state = store.begin_incarnation(self.me)?;
+        Ok((Some(store), boot_state))
+    }
+
+    /// Returns the header that identifies this node's recording.
+    fn header(&self, nodes: u32, instance: InstanceConfig) -> Header {
+        let key = self.key.as_ref().map(|key| (self.me, key.fingerprint()));
+        Header {
+            model_version: MODEL_VERSION,
+            scenario: format!("hosted, {nodes} processes"),
+            file: String::new(),
+            instance,
+            keys: key.into_iter().collect(),
+            alignment: None,
+        }
+    }
+}

@@ -1,0 +1,73 @@
+//! Errors of a hosted node.
+
+use std::any::Any;
+use std::io;
+use std::path::PathBuf;
+
+use kernel::id::NodeId;
+
+use super::MEMORY_MAX;
+use crate::event_loop::LoopError;
+use crate::keys::KeyError;
+use crate::store::StoreError;
+
+/// The reason that a node failed to start, stopped, or rejected a request.
+#[derive(Debug, thiserror::Error)]
+pub enum HostError {
+    /// The node is not in the peer list.
+    #[error("there is no node {}: the peer list has nodes 0 to {}", .me.0, .nodes - 1)]
+    NoSuchNode {
+        /// The requested node id.
+        me: NodeId,
+        /// Number of nodes in the peer list.
+        nodes: u32,
+    },
+    /// The peer list has public keys, but the node has no secret key.
+    #[error("the peer list has public keys: set this node's secret key with `Host::key`")]
+    MissingSecretKey,
+    /// The node has a secret key, but the peer list has no public keys.
+    #[error("this node has a secret key, but the peer list has no public keys")]
+    MissingPublicKeys,
+    /// The node's key is not valid for this cluster.
+    #[error(transparent)]
+    Key(#[from] KeyError),
+    /// A socket, file or database error.
+    #[error(transparent)]
+    EventLoop(#[from] LoopError),
+    /// The recording belongs to another node, cluster or key, or to a scenario run.
+    #[error("{}: the recording is from a different node, key, cluster or version", .0.display())]
+    RecordingMismatch(PathBuf),
+    /// The protocol panicked with this message.
+    #[error("the protocol panicked: {0}")]
+    Panicked(String),
+    /// The indication queue overflowed because the application did not read it.
+    #[error("the indication queue is full: the application is not reading the node's indications")]
+    IndicationQueueFull,
+    /// In-flight messages and pending timers exceeded [`MEMORY_MAX`] bytes.
+    #[error("in-flight messages and pending timers use more than {} MiB", MEMORY_MAX >> 20)]
+    MemoryLimit,
+    /// The node has stopped.
+    #[error("the node has stopped")]
+    Stopped,
+}
+
+impl HostError {
+    /// Converts a panic payload into an error.
+    pub(super) fn from_panic(payload: &(dyn Any + Send)) -> HostError {
+        let text = payload.downcast_ref::<&str>().copied();
+        let text = text.or_else(|| payload.downcast_ref::<String>().map(String::as_str));
+        HostError::Panicked(text.unwrap_or("no panic message").to_owned())
+    }
+}
+
+impl From<io::Error> for HostError {
+    fn from(error: io::Error) -> HostError {
+        HostError::EventLoop(error.into())
+    }
+}
+
+impl From<StoreError> for HostError {
+    fn from(error: StoreError) -> HostError {
+        HostError::EventLoop(error.into())
+    }
+}

@@ -1,0 +1,69 @@
+//! The startup state and main function of a hosted node's thread.
+
+use engine::sim::{BootState, InstanceConfig, Limits, Setup, Sim, StopReason};
+use kernel::protocol::Node;
+use kernel::random::Delay;
+use kernel::time::SimDuration;
+
+use super::listener::ChannelListener;
+use super::{HostError, MEMORY_MAX, NodeContext};
+use crate::clock::Clock;
+use crate::event_loop::BoundSockets;
+use crate::recording::RecordingWriter;
+use crate::stats::LoopStats;
+use crate::store::Store;
+
+/// The resources that a node needs, except for its protocol. Unlike an engine, this value can be moved to another
+/// thread.
+pub(super) struct NodeRunner {
+    pub(super) context: NodeContext,
+    pub(super) boot_state: BootState,
+    pub(super) instance: InstanceConfig,
+    pub(super) sockets: BoundSockets,
+    pub(super) store: Option<Store>,
+    pub(super) recording: Option<RecordingWriter>,
+    pub(super) listener: ChannelListener,
+}
+
+impl NodeRunner {
+    /// Builds the protocol and runs it until the application stops the node or an error occurs.
+    pub(super) fn run<P: Node>(
+        mut self,
+        program: impl Fn(&NodeContext) -> P + 'static,
+    ) -> Result<LoopStats, HostError> {
+        let context = self.context;
+        let mut engine = Sim::real_time(setup(context.nodes), self.instance, move |_| {
+            program(&context)
+        });
+        let mut event_loop = self.sockets.into_event_loop(&mut engine, Clock::start());
+        if let Some(store) = self.store {
+            event_loop = event_loop.with_store(store);
+        }
+        if let Some(recording) = self.recording {
+            event_loop = event_loop.with_recording(recording);
+        }
+        let outcome = event_loop.run(&[self.boot_state], &mut self.listener)?;
+        match (outcome.panic, outcome.stop_reason) {
+            (Some(payload), _) => Err(HostError::from_panic(payload.as_ref())),
+            (None, _) if self.listener.has_overflowed() => Err(HostError::IndicationQueueFull),
+            (None, StopReason::Memory) => Err(HostError::MemoryLimit),
+            (None, _) => Ok(outcome.stats),
+        }
+    }
+}
+
+/// Returns a setup with no faults, no simulated latency and no time limit.
+pub(super) fn setup(nodes: u32) -> Setup {
+    // Only faults and distributions use the seed, and this setup has neither.
+    let mut setup = Setup::new(nodes, 0);
+    setup.network.default_channel.latency = Delay::Fixed(SimDuration::ZERO)
+        .sampler()
+        .expect("a zero delay should be a valid distribution");
+    setup.limits = Limits {
+        max_time: SimDuration::from_nanos(u64::MAX / 2),
+        stop_when_quiescent: false,
+        max_events: u64::MAX,
+        max_memory: MEMORY_MAX,
+    };
+    setup
+}

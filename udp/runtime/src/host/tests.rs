@@ -1,0 +1,342 @@
+use std::net::UdpSocket;
+use std::time::{Duration, Instant};
+
+use base::link::{
+    AuthenticFairLoss, Authenticator, CongestionControl, DEFAULT_MAX_BACKLOG, LoggedLink,
+    ReliableLink, RetransmissionConfig, Rto,
+};
+use kernel::prelude::*;
+use kernel::text::Text;
+use tempfile::TempDir;
+
+use super::*;
+use crate::peers::Peer;
+
+/// A timeout that only a hung test reaches.
+const TIMEOUT: Duration = Duration::from_secs(100);
+
+const LINK: RetransmissionConfig = RetransmissionConfig {
+    rto: Rto::Estimated,
+    max_attempts: None,
+    max_backlog: DEFAULT_MAX_BACKLOG,
+    congestion_control: CongestionControl::Disabled,
+};
+
+/// Returns a peer list that uses free ports on this host.
+fn peers(nodes: u32, keys: &[crate::keys::PublicKey]) -> Peers {
+    let sockets: Vec<UdpSocket> = (0..nodes)
+        .map(|_| UdpSocket::bind("127.0.0.1:0").unwrap())
+        .collect();
+    let peer = |(id, socket): (u32, &UdpSocket)| Peer {
+        id: NodeId(id),
+        address: socket.local_addr().unwrap(),
+        key: keys.get(id as usize).copied(),
+    };
+    let peers: Vec<Peer> = (0..).zip(&sockets).map(peer).collect();
+    Peers::new("test", None, &peers).unwrap()
+}
+
+fn unicast(node: u32, msg: u32) -> Transmit<u32> {
+    Transmit {
+        to: Group::One(NodeId(node)),
+        msg,
+    }
+}
+
+fn next_indication<O: Port>(node: &mut NodeHandle<O>) -> Ind<O> {
+    node.recv_timeout(TIMEOUT)
+        .expect("the node should be running")
+        .expect("an indication should arrive before the timeout")
+}
+
+fn reliable_link(_: &NodeContext) -> ReliableLink<u32> {
+    ReliableLink::new(LINK)
+}
+
+/// Over a reliable link, each message is delivered exactly once in both directions, and no indications remain at
+/// shutdown.
+#[test]
+fn two_nodes_exchange_messages() {
+    let peers = peers(2, &[]);
+    let mut node0 = host(NodeId(0), &peers, reliable_link).unwrap();
+    let mut node1 = host(NodeId(1), &peers, reliable_link).unwrap();
+    let sender = node1.request_sender();
+    let sender_thread = std::thread::spawn(move || {
+        for number in 0..500 {
+            sender.request(&unicast(0, number)).unwrap();
+        }
+    });
+    for number in 0..500 {
+        node0.request(&unicast(1, number)).unwrap();
+    }
+    for (node, from) in [(&mut node0, 1), (&mut node1, 0)] {
+        let mut delivered: Vec<u32> = (0..500)
+            .map(|_| next_indication(node))
+            .map(|Arrival { from: source, msg }| {
+                assert_eq!(source, NodeId(from));
+                msg
+            })
+            .collect();
+        delivered.sort_unstable();
+        assert!(delivered.into_iter().eq(0..500));
+    }
+    sender_thread.join().unwrap();
+    for node in [node0, node1] {
+        let StoppedNode {
+            stats,
+            remaining_indications,
+        } = node.stop().unwrap();
+        assert_eq!(remaining_indications, []);
+        assert_eq!(stats.violated_invariant(), None);
+        assert!(stats.messages.accepted >= 500);
+    }
+}
+
+/// Requests submitted before `stop` still complete, and `stop` returns the unread indications.
+#[test]
+fn stop_completes_pending_requests() {
+    let peers = peers(2, &[]);
+    let node0 = Host::new(NodeId(0), &peers).drain_timeout(SimDuration::from_secs(100));
+    let node0 = node0.start(reliable_link).unwrap();
+    let node1 = host(NodeId(1), &peers, reliable_link).unwrap();
+    for number in 0..100 {
+        node0.request(&unicast(1, number)).unwrap();
+    }
+    let sender = node0.request_sender();
+    node0.stop().unwrap();
+    let StoppedNode {
+        remaining_indications,
+        ..
+    } = node1.stop().unwrap();
+    assert_eq!(remaining_indications.len(), 100);
+    assert!(matches!(
+        sender.request(&unicast(1, 0)),
+        Err(HostError::Stopped)
+    ));
+}
+
+/// A loop that waited for its next tick would submit only one of these sequential requests per tick of 50 ms. The host can
+/// delay any of them, but not all.
+#[test]
+fn requests_wake_the_loop() {
+    let peers = peers(1, &[]);
+    let mut node = host(NodeId(0), &peers, |_| PanicsOn13).unwrap();
+    let mut round_trip = || {
+        let start = Instant::now();
+        node.request(&unicast(0, 1)).unwrap();
+        node.indications().take(2).for_each(drop);
+        start.elapsed()
+    };
+    assert!(
+        (0..100).any(|_| round_trip() + round_trip() + round_trip() < Duration::from_millis(50))
+    );
+}
+
+#[test]
+fn idle_loop_runs_once_per_tick() {
+    let (peers, start) = (peers(2, &[]), Instant::now());
+    let mut node = host(NodeId(0), &peers, reliable_link).unwrap();
+    assert!(matches!(
+        node.recv_timeout(Duration::from_millis(300)),
+        Ok(None)
+    ));
+    let iterations = node.stop().unwrap().stats.iterations;
+    let ticks = start.elapsed().as_millis() / 50;
+    assert!(u128::from(iterations) < ticks + 10, "{iterations}");
+}
+
+/// A logged link restarts in a new incarnation with its delivery log, so it does not deliver old messages as new ones.
+#[test]
+fn node_restarts_with_persisted_state() {
+    let dir = TempDir::new().unwrap();
+    let (peers, state) = (peers(2, &[]), dir.path().join("n1.redb"));
+    let logged_link = |_: &NodeContext| LoggedLink::<u32>::new(LINK);
+    let node0 = host(NodeId(0), &peers, logged_link).unwrap();
+    let mut delivered = Vec::new();
+    for incarnation in 0..3 {
+        let mode = if incarnation == 0 {
+            OpenMode::Fresh
+        } else {
+            OpenMode::Existing
+        };
+        let node1 = Host::new(NodeId(1), &peers).state(&state, mode);
+        let mut node1 = node1.start(logged_link).unwrap();
+        if incarnation > 0 {
+            // Each new incarnation repeats the last indication, because the node may have crashed before emitting it.
+            assert_eq!(Some(&next_indication(&mut node1).msg), delivered.last());
+        }
+        node0.request(&unicast(1, incarnation)).unwrap();
+        delivered.push(next_indication(&mut node1).msg);
+        node1.stop().unwrap();
+    }
+    assert_eq!(delivered, [0, 1, 2]);
+    let missing = Host::new(NodeId(1), &peers).state(dir.path().join("none"), OpenMode::Existing);
+    let missing = missing.start(logged_link).unwrap_err().to_string();
+    assert!(missing.contains("none"), "{missing}");
+    let other = Host::new(NodeId(1), &peers).state(&state, OpenMode::Existing);
+    let other = other.start(reliable_link).unwrap_err().to_string();
+    assert!(other.contains("n1.redb"), "{other}");
+}
+
+/// A node that restarts from a stale state file gets a new incarnation number, so its peers do not drop its messages as
+/// duplicates.
+#[test]
+fn messages_are_delivered_after_restoring_stale_state() {
+    let dir = TempDir::new().unwrap();
+    let (peers, state) = (peers(2, &[]), dir.path().join("n0.redb"));
+    let copy = dir.path().join("copy.redb");
+    let mut node1 = host(NodeId(1), &peers, reliable_link).unwrap();
+    for (incarnation, mode) in (0..).zip([OpenMode::Fresh, OpenMode::Existing, OpenMode::Existing])
+    {
+        if incarnation == 1 {
+            std::fs::copy(&state, &copy).unwrap();
+        } else if incarnation == 2 {
+            std::fs::copy(&copy, &state).unwrap();
+        }
+        let node0 = Host::new(NodeId(0), &peers).state(&state, mode);
+        let node0 = node0.start(reliable_link).unwrap();
+        node0.request(&unicast(1, incarnation)).unwrap();
+        assert_eq!(next_indication(&mut node1).msg, incarnation);
+        node0.stop().unwrap();
+        // Let the wall-clock incarnation number advance. A real restore takes longer than this.
+        assert!(matches!(
+            node1.recv_timeout(Duration::from_millis(300)),
+            Ok(None)
+        ));
+    }
+}
+
+/// Nodes derive shared keys with their peers. A node with a missing or wrong key fails to start.
+#[test]
+fn peers_derive_shared_keys() {
+    let secrets: Vec<SecretKey> = (0..2).map(|_| SecretKey::generate().unwrap()).collect();
+    let public_keys: Vec<_> = secrets.iter().map(SecretKey::public_key).collect();
+    let peers = peers(2, &public_keys);
+    let authenticated_link = |context: &NodeContext| {
+        let keyring = context.keys.clone().expect("the host should have a key");
+        ReliableLink::<u32, AuthenticFairLoss>::new(LINK).over(Authenticator::new(keyring))
+    };
+    let start_node = |me: u32, secret: Option<SecretKey>| {
+        let host = Host::new(NodeId(me), &peers);
+        match secret {
+            Some(secret) => host.key(secret).start(authenticated_link),
+            None => host.start(authenticated_link),
+        }
+    };
+    assert!(matches!(
+        start_node(0, None),
+        Err(HostError::MissingSecretKey)
+    ));
+    let mut secrets = secrets.into_iter();
+    let (first, second) = (secrets.next().unwrap(), secrets.next().unwrap());
+    assert!(matches!(
+        start_node(1, Some(SecretKey::generate().unwrap())),
+        Err(HostError::Key(_))
+    ));
+    let node0 = start_node(0, Some(first)).unwrap();
+    let mut node1 = start_node(1, Some(second)).unwrap();
+    node0.request(&unicast(1, 7)).unwrap();
+    assert_eq!(next_indication(&mut node1).msg, 7);
+}
+
+/// Configuration errors are reported with their cause.
+#[test]
+fn configuration_errors_are_reported() {
+    let peers = peers(2, &[]);
+    let unknown_node = host(NodeId(2), &peers, reliable_link).unwrap_err();
+    assert_eq!(
+        unknown_node.to_string(),
+        "there is no node 2: the peer list has nodes 0 to 1"
+    );
+    let _zero = host(NodeId(0), &peers, reliable_link).unwrap();
+    let bind_error = host(NodeId(0), &peers, reliable_link)
+        .unwrap_err()
+        .to_string();
+    assert!(bind_error.contains("in use"), "{bind_error}");
+    let key = Host::new(NodeId(1), &peers).key(SecretKey::generate().unwrap());
+    assert!(matches!(
+        key.start(reliable_link),
+        Err(HostError::MissingPublicKeys)
+    ));
+}
+
+/// A protocol that indicates every request twice and panics on 13.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+struct PanicsOn13;
+
+impl Protocol for PanicsOn13 {
+    type Offers = Link<u32, FairLoss>;
+    type Needs = Net<Text>;
+    type Timer = Never;
+    type Disk = ();
+
+    fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
+        if let Event::Request(Transmit { msg, .. }) = event {
+            assert_ne!(msg, 13, "unlucky");
+            for _ in 0..2 {
+                let from = fx.me();
+                fx.indicate(Arrival { from, msg });
+            }
+        }
+    }
+}
+
+/// A protocol panic stops the node and is reported to its owner.
+#[test]
+fn a_panic_reaches_the_owner() {
+    let peers = peers(1, &[]);
+    let mut node = host(NodeId(0), &peers, |_| PanicsOn13).unwrap();
+    node.request(&unicast(0, 12)).unwrap();
+    node.request(&unicast(0, 13)).unwrap();
+    assert_eq!(
+        node.indications()
+            .map(|indication| indication.msg)
+            .sum::<u32>(),
+        24
+    );
+    assert!(matches!(node.try_recv(), Err(HostError::Stopped)));
+    let error = node.stop().unwrap_err().to_string();
+    assert!(
+        error.contains("panicked") && error.contains("unlucky"),
+        "{error}"
+    );
+    let started = host(NodeId(0), &peers, |_| -> PanicsOn13 {
+        panic!("construction failed")
+    });
+    let error = started.unwrap().stop().unwrap_err().to_string();
+    assert!(error.contains("construction failed"), "{error}");
+}
+
+/// If the indication queue overflows, the node stops with an error instead of silently dropping an indication.
+#[test]
+fn indication_queue_overflow_stops_node() {
+    let peers = peers(1, &[]);
+    let node = Host::new(NodeId(0), &peers).indications_max(5);
+    let mut node = node.start(|_| PanicsOn13).unwrap();
+    while node.request(&unicast(0, 1)).is_ok() {}
+    assert_eq!(node.indications().count(), 5);
+    assert!(matches!(node.stop(), Err(HostError::IndicationQueueFull)));
+}
+
+/// Replaying a recording reproduces the node's outputs byte for byte.
+#[test]
+fn replay_matches_recording() {
+    let dir = TempDir::new().unwrap();
+    let (peers, path) = (peers(2, &[]), dir.path().join("n0.recording"));
+    let node0 = Host::new(NodeId(0), &peers).recording(&path);
+    let mut node0 = node0.start(reliable_link).unwrap();
+    let node1 = host(NodeId(1), &peers, reliable_link).unwrap();
+    for number in 0..10 {
+        node0.request(&unicast(1, number)).unwrap();
+        node1.request(&unicast(0, number)).unwrap();
+        next_indication(&mut node0);
+    }
+    node0.stop().unwrap();
+    let replayed = Host::new(NodeId(0), &peers)
+        .replay(&path, reliable_link)
+        .unwrap();
+    assert_eq!(replayed.divergence, None);
+    assert!(replayed.outputs >= 20, "{}", replayed.outputs);
+    let other = Host::new(NodeId(1), &peers).replay(&path, reliable_link);
+    assert!(matches!(other, Err(HostError::RecordingMismatch(_))));
+}

@@ -1,0 +1,324 @@
+//! The send path: merges packets into unicast or multicast messages, encodes them into datagrams, and queues datagrams
+//! while the send buffers are full.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::io;
+use std::net::SocketAddr;
+use std::time::Instant;
+
+use engine::sim::Packet;
+use kernel::id::NodeId;
+
+use crate::encryption::{self, Outbound, Sessions};
+use crate::sockets::{SendOutcome, Sockets};
+use crate::stats::MessageStats;
+use crate::wire::{Cluster, DATAGRAM_MAX, Encoder, Message, Recipients, WireLimits};
+
+/// Maximum size of the send queue, in bytes. Datagrams that do not fit are dropped and counted.
+pub const MAX_SEND_QUEUE_BYTES: usize = 4 << 20;
+
+/// The destination of a datagram.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Destination {
+    /// A single node and its address.
+    Unicast(SocketAddr, NodeId),
+    /// The multicast group.
+    Multicast,
+}
+
+/// A datagram in the send queue.
+#[derive(Debug)]
+struct QueuedDatagram {
+    from: NodeId,
+    destination: Destination,
+    bytes: Vec<u8>,
+}
+
+/// The outbound messages and the send queue of an event loop.
+pub(crate) struct Outbox {
+    encoder: Encoder,
+    /// The address of each node in the cluster, indexed by node id.
+    addresses: Vec<SocketAddr>,
+    /// Whether group sends use IP multicast.
+    has_group: bool,
+    /// The local nodes. Each sends from its own socket.
+    local_nodes: Vec<NodeId>,
+    /// The current incarnation of each local node.
+    incarnations: BTreeMap<NodeId, u32>,
+    messages: Vec<(NodeId, Destination, Message)>,
+    /// Encoded datagrams that carry no message.
+    datagrams: Vec<Outbound>,
+    backlog: SendQueue,
+}
+
+/// The datagrams that are waiting for space in a send buffer.
+#[derive(Default)]
+struct SendQueue {
+    datagrams: VecDeque<QueuedDatagram>,
+    bytes: usize,
+}
+
+impl Outbox {
+    pub(crate) fn new(
+        cluster: &Cluster,
+        limits: &WireLimits,
+        addresses: Vec<SocketAddr>,
+        has_group: bool,
+        local_nodes: Vec<NodeId>,
+        is_encrypted: bool,
+    ) -> Outbox {
+        let mut encoder = Encoder::new(cluster, limits);
+        if is_encrypted {
+            encoder.reserve(encryption::OVERHEAD);
+        }
+        Outbox {
+            encoder,
+            addresses,
+            has_group,
+            local_nodes,
+            incarnations: BTreeMap::new(),
+            messages: Vec::new(),
+            datagrams: Vec::new(),
+            backlog: SendQueue::default(),
+        }
+    }
+
+    /// Replaces the address table, which is indexed by node id.
+    pub(crate) fn set_addresses(&mut self, addresses: Vec<SocketAddr>) {
+        self.addresses = addresses;
+    }
+
+    /// Returns whether any datagram is waiting for space in a send buffer.
+    pub(crate) fn has_backlog(&self) -> bool {
+        !self.backlog.datagrams.is_empty()
+    }
+
+    /// Sets the incarnation number that this node's messages carry from now on.
+    pub(crate) fn set_incarnation(&mut self, node: NodeId, incarnation: u32) {
+        self.incarnations.insert(node, incarnation);
+    }
+
+    /// Queues an outbound packet. Packets must be added in the order in which they were sent.
+    pub(crate) fn enqueue(&mut self, packet: Packet, stats: &mut MessageStats) {
+        stats.sent += 1;
+        if self.has_group && self.try_merge_into_last(&packet) {
+            return;
+        }
+        let Some(address) = self.addresses.get(packet.to.index()) else {
+            stats.no_address += 1;
+            return;
+        };
+        let Packet {
+            from,
+            to,
+            number,
+            event,
+            depth,
+            sent_at,
+            delay,
+            body,
+        } = packet;
+        // A spoofed sender has no local socket, so its message is sent from the socket of the first local node.
+        let is_local = self.local_nodes.contains(&from);
+        let socket = if is_local { from } else { self.local_nodes[0] };
+        let message = Message {
+            from,
+            to: Recipients::One(to),
+            incarnation: self.incarnations.get(&socket).copied().unwrap_or_default(),
+            number,
+            event,
+            depth,
+            sent: sent_at,
+            delay,
+            body,
+        };
+        self.messages
+            .push((socket, Destination::Unicast(*address, to), message));
+    }
+
+    /// Queues an encoded datagram.
+    pub(crate) fn enqueue_datagram(&mut self, from: NodeId, to: NodeId, bytes: Vec<u8>) {
+        self.datagrams.push((from, to, bytes));
+    }
+
+    /// Merges `packet` into the previous message if both are consecutive copies of the same group send. Returns whether
+    /// the packet was merged.
+    ///
+    /// Merged copies share a datagram and must have consecutive message numbers. The copy that the sender addresses to
+    /// itself bypasses the network but still takes a number. To keep the numbers consecutive, the sender is included in
+    /// the receiver list, and the receiving loop skips that entry.
+    fn try_merge_into_last(&mut self, packet: &Packet) -> bool {
+        let Some((_, destination, last)) = self.messages.last_mut() else {
+            return false;
+        };
+        let mut to = match &last.to {
+            Recipients::One(to) => vec![*to],
+            Recipients::Many(to) => to.clone(),
+        };
+        let same_metadata = (last.from, last.depth, last.sent, last.delay)
+            == (packet.from, packet.depth, packet.sent_at, packet.delay);
+        let (Some(last_receiver), true) = (
+            to.last().copied(),
+            same_metadata && last.body == packet.body,
+        ) else {
+            return false;
+        };
+        let offset = to.len() as u64;
+        let is_next = |gap| {
+            (packet.number, packet.event) == (last.number + offset + gap, last.event + offset + gap)
+        };
+        if is_next(1) && last_receiver < packet.from && packet.from < packet.to {
+            to.push(packet.from);
+        } else if !is_next(0) || last_receiver >= packet.to {
+            return false;
+        }
+        to.push(packet.to);
+        last.to = Recipients::Many(to);
+        *destination = Destination::Multicast;
+        true
+    }
+
+    /// Sends the backlog, then the newly added messages grouped by destination. With `sessions`, encrypts the datagrams
+    /// and also sends the handshake messages that are due.
+    pub(crate) fn send(
+        &mut self,
+        sockets: &mut Sockets,
+        sessions: Option<&mut Sessions>,
+        stats: &mut MessageStats,
+    ) -> io::Result<()> {
+        self.backlog.flush(sockets)?;
+        let Some(sessions) = sessions else {
+            return self.encode(stats, |backlog, stats, from, destination, bytes| {
+                backlog.send(sockets, from, destination, bytes, stats)
+            });
+        };
+        let now = Instant::now();
+        self.encode(stats, |_, _, from, destination, bytes| match destination {
+            Destination::Unicast(_, to) => sessions.send(from, to, bytes, now),
+            Destination::Multicast => {
+                unreachable!("an encrypted transport should not use multicast")
+            }
+        })?;
+        // Handshake messages go to the configured address of a node, never to the source address of a datagram.
+        for (from, to, bytes) in sessions.poll(now) {
+            if let Some(address) = self.addresses.get(to.index()) {
+                let destination = Destination::Unicast(*address, to);
+                self.backlog
+                    .send(sockets, from, destination, &bytes, stats)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Encodes the newly added messages and passes each datagram to `emit`, until `emit` fails.
+    fn encode(
+        &mut self,
+        stats: &mut MessageStats,
+        mut emit: impl FnMut(
+            &mut SendQueue,
+            &mut MessageStats,
+            NodeId,
+            Destination,
+            &[u8],
+        ) -> io::Result<()>,
+    ) -> io::Result<()> {
+        for (from, to, bytes) in self.datagrams.drain(..) {
+            if let Some(address) = self.addresses.get(to.index()) {
+                emit(
+                    &mut self.backlog,
+                    stats,
+                    from,
+                    Destination::Unicast(*address, to),
+                    &bytes,
+                )?;
+            }
+        }
+        self.messages
+            .sort_by_key(|(from, destination, _)| (*from, *destination));
+        let mut result = Ok(());
+        for batch in self.messages.chunk_by(|a, b| (a.0, a.1) == (b.0, b.1)) {
+            let (from, destination, _) = batch[0];
+            let mut sink = |bytes: &[u8]| {
+                if result.is_ok() {
+                    result = emit(&mut self.backlog, stats, from, destination, bytes);
+                }
+            };
+            let mut too_large = 0;
+            for (_, _, message) in batch {
+                if self.encoder.push(message, &mut sink).is_err() {
+                    too_large += match &message.to {
+                        Recipients::One(_) => 1,
+                        Recipients::Many(to) => to.len() as u64,
+                    };
+                }
+            }
+            self.encoder.flush(&mut sink);
+            stats.too_large += too_large;
+        }
+        self.messages.clear();
+        result
+    }
+}
+
+impl SendQueue {
+    /// Sends a datagram, or queues it if the send buffer is full or other datagrams are waiting.
+    fn send(
+        &mut self,
+        sockets: &mut Sockets,
+        from: NodeId,
+        destination: Destination,
+        bytes: &[u8],
+        stats: &mut MessageStats,
+    ) -> io::Result<()> {
+        if self.datagrams.is_empty()
+            && send_datagram(sockets, from, destination, bytes)? != SendOutcome::Busy
+        {
+            return Ok(());
+        }
+        if self.bytes + bytes.len() > MAX_SEND_QUEUE_BYTES {
+            stats.queue_full += 1;
+            return Ok(());
+        }
+        self.bytes += bytes.len();
+        stats.queue_bytes_max = stats.queue_bytes_max.max(self.bytes as u64);
+        self.datagrams.push_back(QueuedDatagram {
+            from,
+            destination,
+            bytes: bytes.to_vec(),
+        });
+        Ok(())
+    }
+
+    /// Sends queued datagrams until a send buffer is full.
+    fn flush(&mut self, sockets: &mut Sockets) -> io::Result<()> {
+        while let Some(QueuedDatagram {
+            from,
+            destination,
+            bytes,
+        }) = self.datagrams.front()
+        {
+            if send_datagram(sockets, *from, *destination, bytes)? == SendOutcome::Busy {
+                break;
+            }
+            self.bytes -= bytes.len();
+            self.datagrams.pop_front();
+        }
+        Ok(())
+    }
+}
+
+fn send_datagram(
+    sockets: &mut Sockets,
+    from: NodeId,
+    destination: Destination,
+    bytes: &[u8],
+) -> io::Result<SendOutcome> {
+    debug_assert!(
+        bytes.len() <= DATAGRAM_MAX,
+        "the encoder should not exceed the maximum datagram size"
+    );
+    match destination {
+        Destination::Unicast(to, _) => sockets.send(from, to, bytes),
+        Destination::Multicast => sockets.send_group(from, bytes),
+    }
+}

@@ -1,0 +1,429 @@
+//! The peers file, which lists the addresses and public keys of a cluster. Every process reads it.
+//!
+//! ```
+//! let text = r#"(
+//!     cluster: "demo",
+//!     peers: [
+//!         (id: 0, address: "10.0.0.1:4000"),
+//!         (id: 1, address: "10.0.0.2:4000"),
+//!     ],
+//! )"#;
+//! let peers = udp::peers::Peers::parse(text, "peers.ron".as_ref()).unwrap();
+//! assert_eq!(peers.peers().len(), 2);
+//! ```
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::fs::File;
+use std::io::{self, Read};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::path::{Path, PathBuf};
+
+use kernel::id::NodeId;
+use ron::extensions::Extensions;
+use serde::Deserialize;
+
+use crate::keys::{ParsePublicKeyError, PublicKey};
+use crate::text;
+
+/// The processes of a cluster. Their ids are `0..n`, their addresses belong to one address family, and either all or
+/// none of them have keys.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Peers {
+    cluster: String,
+    multicast: Option<SocketAddr>,
+    peers: Vec<Peer>,
+}
+
+/// One process of a cluster.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Peer {
+    /// The node id.
+    pub id: NodeId,
+    /// The address on which the process listens.
+    pub address: SocketAddr,
+    /// The public key, if messages are authenticated.
+    pub key: Option<PublicKey>,
+}
+
+/// An error from loading a peers file.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum PeersError {
+    /// The file cannot be read.
+    #[error("{}: {message}", text::path(.path))]
+    Io {
+        /// Path of the file.
+        path: PathBuf,
+        /// The kind of I/O error.
+        kind: io::ErrorKind,
+        /// The error message.
+        message: String,
+    },
+    /// The file has a syntax error.
+    #[error("{}:{line}:{column}: {message}", text::path(.path))]
+    Syntax {
+        /// Path of the file.
+        path: PathBuf,
+        /// Line number, starting at 1.
+        line: usize,
+        /// Column in characters, starting at 1.
+        column: usize,
+        /// The error message.
+        message: String,
+    },
+    /// The file parses but contains an invalid value.
+    #[error("{}: {field_error}", text::path(.path))]
+    Invalid {
+        /// Path of the file.
+        path: PathBuf,
+        /// The invalid field and the reason.
+        field_error: PeerFieldError,
+    },
+}
+
+/// A validation error in one field of a peers file.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{field}: {message}")]
+pub struct PeerFieldError {
+    /// Path of the field, such as `peers[1].address`.
+    pub field: String,
+    /// The error message.
+    pub message: String,
+}
+
+/// Maximum file size in bytes.
+const LEN_MAX: u64 = 1 << 20;
+/// Maximum length of a cluster name in bytes.
+const NAME_MAX: usize = 64;
+/// Length in characters at which parser error messages are truncated.
+const ERROR_LEN_MAX: usize = 200;
+
+/// The contents of the file before validation.
+#[derive(Deserialize)]
+#[serde(rename = "Peers", deny_unknown_fields)]
+struct RawPeers {
+    cluster: String,
+    #[serde(default)]
+    multicast: Option<String>,
+    peers: Vec<RawPeer>,
+}
+
+#[derive(Deserialize)]
+#[serde(rename = "Peer", deny_unknown_fields)]
+struct RawPeer {
+    id: u32,
+    address: String,
+    #[serde(default)]
+    key: Option<String>,
+}
+
+impl Peers {
+    /// Reads and validates a peers file.
+    ///
+    /// # Errors
+    /// Fails if the file is unreadable or invalid.
+    pub fn read(path: &Path) -> Result<Peers, PeersError> {
+        let io_error = |error: io::Error| PeersError::Io {
+            path: path.to_owned(),
+            kind: error.kind(),
+            message: error.to_string(),
+        };
+        let mut bytes = Vec::new();
+        let file = File::open(path).map_err(io_error)?;
+        file.take(LEN_MAX + 1)
+            .read_to_end(&mut bytes)
+            .map_err(io_error)?;
+        if bytes.len() > usize::try_from(LEN_MAX).expect("the size limit should fit in a usize") {
+            let message = format!("a peers file must be at most {LEN_MAX} bytes");
+            return Err(io_error(io::Error::new(
+                io::ErrorKind::FileTooLarge,
+                message,
+            )));
+        }
+        match std::str::from_utf8(&bytes) {
+            Ok(text) => Peers::parse(text, path),
+            Err(error) => {
+                let valid_prefix = String::from_utf8_lossy(&bytes[..error.valid_up_to()]);
+                let last_line = valid_prefix.rsplit('\n').next().unwrap_or_default();
+                Err(PeersError::Syntax {
+                    path: path.to_owned(),
+                    line: valid_prefix.matches('\n').count() + 1,
+                    column: last_line.chars().count() + 1,
+                    message: "invalid UTF-8".to_owned(),
+                })
+            }
+        }
+    }
+
+    /// Parses and validates `text`. `path` is used only in error messages.
+    ///
+    /// # Errors
+    /// Fails on a syntax error or an invalid value.
+    pub fn parse(text: &str, path: &Path) -> Result<Peers, PeersError> {
+        let options = ron::Options::default().with_default_extension(Extensions::IMPLICIT_SOME);
+        let raw: RawPeers = options.from_str(text).map_err(|error| PeersError::Syntax {
+            path: path.to_owned(),
+            line: error.span.start.line,
+            column: error.span.start.col,
+            message: text::truncate_and_escape(&error.code.to_string(), ERROR_LEN_MAX),
+        })?;
+        raw.validate().map_err(|field_error| PeersError::Invalid {
+            path: path.to_owned(),
+            field_error,
+        })
+    }
+
+    /// Creates a cluster from `peers`, which may be in any order.
+    ///
+    /// # Errors
+    /// Fails if a value is invalid or the peers violate the invariants of [`Peers`].
+    pub fn new(
+        cluster: &str,
+        multicast: Option<SocketAddr>,
+        peers: &[Peer],
+    ) -> Result<Peers, PeerFieldError> {
+        check_name(cluster)?;
+        check_peers(peers)?;
+        if let Some(group) = multicast {
+            check_group(group, peers)?;
+        }
+        let mut peers = peers.to_vec();
+        peers.sort_by_key(|peer| peer.id);
+        Ok(Peers {
+            cluster: cluster.to_owned(),
+            multicast,
+            peers,
+        })
+    }
+
+    /// Creates a cluster on 127.0.0.1 in which each process listens on `port` plus its id.
+    ///
+    /// # Errors
+    /// Fails if a port would exceed 65535 or the peers violate the invariants of [`Peers`].
+    pub fn local(
+        cluster: &str,
+        port: u16,
+        keys: &[(NodeId, Option<PublicKey>)],
+    ) -> Result<Peers, PeerFieldError> {
+        let mut peers = Vec::with_capacity(keys.len());
+        for (index, (id, key)) in keys.iter().enumerate() {
+            let port = u32::from(port).checked_add(id.0);
+            let port = port.and_then(|port| u16::try_from(port).ok());
+            let port =
+                port.ok_or_else(|| field_error(index, "address", "the port number exceeds 65535"))?;
+            peers.push(Peer {
+                id: *id,
+                address: (Ipv4Addr::LOCALHOST, port).into(),
+                key: *key,
+            });
+        }
+        Peers::new(cluster, None, &peers)
+    }
+
+    /// Returns the cluster name.
+    #[must_use]
+    pub fn cluster(&self) -> &str {
+        &self.cluster
+    }
+
+    /// Returns the multicast group for broadcasts, if any.
+    #[must_use]
+    pub const fn multicast(&self) -> Option<SocketAddr> {
+        self.multicast
+    }
+
+    /// Returns the processes, indexed by node id.
+    #[must_use]
+    pub fn peers(&self) -> &[Peer] {
+        &self.peers
+    }
+
+    /// Returns the addresses, indexed by node id.
+    #[must_use]
+    pub fn addresses(&self) -> Vec<SocketAddr> {
+        self.peers.iter().map(|peer| peer.address).collect()
+    }
+
+    /// Returns all public keys, or `None` if messages are not authenticated.
+    #[must_use]
+    pub fn keys(&self) -> Option<Vec<(NodeId, PublicKey)>> {
+        let key = |peer: &Peer| Some((peer.id, peer.key?));
+        self.peers.iter().map(key).collect()
+    }
+}
+
+/// Formats the cluster as a peers file.
+impl fmt::Display for Peers {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        // The name needs no escaping; see `check_name`.
+        writeln!(f, "(\n    cluster: \"{}\",", self.cluster)?;
+        if let Some(group) = self.multicast {
+            writeln!(f, "    multicast: \"{group}\",")?;
+        }
+        writeln!(f, "    peers: [")?;
+        for Peer { id, address, key } in &self.peers {
+            write!(f, "        (id: {}, address: \"{address}\"", id.0)?;
+            if let Some(key) = key {
+                write!(f, ", key: \"{key}\"")?;
+            }
+            writeln!(f, "),")?;
+        }
+        writeln!(f, "    ],\n)")
+    }
+}
+
+impl RawPeers {
+    fn validate(self) -> Result<Peers, PeerFieldError> {
+        let mut peers = Vec::with_capacity(self.peers.len());
+        for (index, peer) in self.peers.iter().enumerate() {
+            let field = format!("peers[{index}].address");
+            let key = peer.key.as_deref().map(|key| {
+                let key_error = |error: ParsePublicKeyError| {
+                    field_error(index, "key", &with_quoted_value(key, &error.to_string()))
+                };
+                key.parse().map_err(key_error)
+            });
+            peers.push(Peer {
+                id: NodeId(peer.id),
+                address: address(&field, &peer.address)?,
+                key: key.transpose()?,
+            });
+        }
+        let multicast = self.multicast.as_deref();
+        let multicast = multicast.map(|group| address("multicast", group));
+        Peers::new(&self.cluster, multicast.transpose()?, &peers)
+    }
+}
+
+fn address(field: &str, text: &str) -> Result<SocketAddr, PeerFieldError> {
+    text.parse().map_err(|_| PeerFieldError {
+        field: field.to_owned(),
+        message: with_quoted_value(
+            text,
+            "expected an IP address and port, such as 10.0.0.1:4000 or [fd00::1]:4000; host names are not supported",
+        ),
+    })
+}
+
+fn with_quoted_value(text: &str, message: &str) -> String {
+    format!("`{}`: {message}", text::sanitize(text))
+}
+
+fn field_error(index: usize, field: &str, message: &str) -> PeerFieldError {
+    PeerFieldError {
+        field: format!("peers[{index}].{field}"),
+        message: message.to_owned(),
+    }
+}
+
+fn check_name(name: &str) -> Result<(), PeerFieldError> {
+    let is_allowed =
+        |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.' | '/' | ' ');
+    if !name.is_empty() && name.len() <= NAME_MAX && name.chars().all(is_allowed) {
+        return Ok(());
+    }
+    let message = format!(
+        "a name must have 1 to {NAME_MAX} characters: letters, digits, spaces or any of - _ . /"
+    );
+    Err(PeerFieldError {
+        field: "cluster".to_owned(),
+        message: with_quoted_value(name, &message),
+    })
+}
+
+/// Checks that the ids are contiguous, the addresses are valid, and no id, address or key is duplicated.
+fn check_peers(peers: &[Peer]) -> Result<(), PeerFieldError> {
+    let Some(first) = peers.first() else {
+        return Err(PeerFieldError {
+            field: "peers".to_owned(),
+            message: "the cluster must have at least one peer".to_owned(),
+        });
+    };
+    let mut ids = BTreeMap::new();
+    let mut addresses = BTreeMap::new();
+    let mut keys = BTreeMap::new();
+    for (index, peer) in peers.iter().enumerate() {
+        if peer.id.index() >= peers.len() {
+            let max_id = peers.len() - 1;
+            let message = format!(
+                "{} is out of range: with a peer count of {}, IDs must be 0 to {max_id}",
+                peer.id.0,
+                peers.len()
+            );
+            return Err(field_error(index, "id", &message));
+        }
+        if let Some(other) = ids.insert(peer.id, index) {
+            let message = format!("ID {} is already used by peers[{other}]", peer.id.0);
+            return Err(field_error(index, "id", &message));
+        }
+        check_address(peer.address).map_err(|message| {
+            field_error(
+                index,
+                "address",
+                &with_quoted_value(&peer.address.to_string(), message),
+            )
+        })?;
+        if peer.address.is_ipv4() != first.address.is_ipv4() {
+            let message = "cannot mix IPv4 and IPv6: peers[0] uses the other version";
+            let message = with_quoted_value(&peer.address.to_string(), message);
+            return Err(field_error(index, "address", &message));
+        }
+        if let Some(other) = addresses.insert(peer.address, index) {
+            let message = format!("{} is already used by peers[{other}]", peer.address);
+            return Err(field_error(index, "address", &message));
+        }
+        if peer.key.is_some() != first.key.is_some() {
+            let (index_with_key, index_without_key) = match peer.key {
+                Some(_) => (index, 0),
+                None => (0, index),
+            };
+            let message =
+                format!("missing key: peers[{index_with_key}] has a key, so every peer needs one");
+            return Err(field_error(index_without_key, "key", &message));
+        }
+        if let Some(key) = peer.key
+            && let Some(other) = keys.insert(key, index)
+        {
+            let message = format!("this key is already used by peers[{other}]");
+            return Err(field_error(index, "key", &message));
+        }
+    }
+    Ok(())
+}
+
+/// Checks that `address` is a unicast address that peers can send to.
+fn check_address(address: SocketAddr) -> Result<(), &'static str> {
+    let ip = address.ip();
+    if address.port() == 0 {
+        return Err("port 0 is not allowed");
+    }
+    if ip.is_unspecified() {
+        return Err("peers cannot send to the unspecified address");
+    }
+    if ip.is_multicast() || ip == IpAddr::V4(Ipv4Addr::BROADCAST) {
+        return Err("expected a unicast address; put a multicast group in the `multicast` field");
+    }
+    if ip != ip.to_canonical() {
+        return Err("IPv4-mapped IPv6 addresses are not supported; use the IPv4 address");
+    }
+    Ok(())
+}
+
+fn check_group(group: SocketAddr, peers: &[Peer]) -> Result<(), PeerFieldError> {
+    let message = if !group.ip().is_multicast() {
+        "expected a multicast address: 224.0.0.0 to 239.255.255.255, or ff00::/8"
+    } else if group.port() == 0 {
+        "port 0 is not allowed"
+    } else if group.is_ipv4() != peers[0].address.is_ipv4() {
+        "cannot mix IPv4 and IPv6: the peers use the other version"
+    } else {
+        return Ok(());
+    };
+    Err(PeerFieldError {
+        field: "multicast".to_owned(),
+        message: with_quoted_value(&group.to_string(), message),
+    })
+}
+
+#[cfg(test)]
+mod tests;

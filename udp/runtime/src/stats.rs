@@ -1,0 +1,126 @@
+//! Event loop statistics: the outcome of every datagram and message.
+
+use engine::sim::InputError;
+use serde::{Deserialize, Serialize};
+
+use crate::encryption::EncryptionStats;
+use crate::{sockets, wire};
+
+/// Counters for the inbound and outbound traffic of an event loop. All values increase monotonically, except those
+/// documented as current values.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LoopStats {
+    /// Socket counters.
+    pub sockets: sockets::SocketStats,
+    /// Encryption counters. All are zero unless datagrams are encrypted.
+    pub encryption: EncryptionStats,
+    /// Counters for accepted and rejected datagrams and their contents.
+    pub datagrams: wire::DecoderStats,
+    /// Inbound datagrams of the [clock synchronization](crate::clock_sync).
+    pub clock_datagrams: u64,
+    /// Message counters.
+    pub messages: MessageStats,
+    /// Datagrams that the kernel dropped because a receive buffer was full.
+    pub kernel_drops: u64,
+    /// Current memory usage of partially reassembled messages, in bytes.
+    pub reassembly_bytes: u64,
+    /// Number of times that the loop was suspended or starved of CPU for more than a second.
+    pub pauses: u64,
+    /// Duration of the longest pause, in nanoseconds.
+    pub longest_pause_ns: u64,
+    /// Number of event loop iterations.
+    pub iterations: u64,
+}
+
+/// Message counters. A message counts once per receiver.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MessageStats {
+    /// Outbound messages.
+    pub sent: u64,
+    /// Outbound messages dropped because they were too large.
+    pub too_large: u64,
+    /// Outbound messages dropped because the receiver's address is unknown.
+    pub no_address: u64,
+    /// Inbound messages.
+    pub received: u64,
+    /// Inbound messages that were accepted.
+    pub accepted: u64,
+    /// Inbound messages addressed to a node that is not local.
+    pub not_local: u64,
+    /// Inbound messages from a node outside the cluster.
+    pub unknown_sender: u64,
+    /// Inbound messages whose requested delay exceeds the maximum.
+    pub delay_too_long: u64,
+    /// Inbound messages that the protocol could not decode.
+    pub malformed: u64,
+    /// Inbound messages dropped because the engine's in-flight messages and pending timers exceeded their memory limit.
+    pub inbox_full: u64,
+    /// Datagrams dropped because the send queue was full.
+    pub queue_full: u64,
+    /// Peak size of the send queue, in bytes.
+    pub queue_bytes_max: u64,
+}
+
+/// The outcome of an inbound message.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum ReceiveOutcome {
+    /// The engine accepted the message.
+    Accepted,
+    /// The message was dropped because the engine's in-flight messages and pending timers exceeded their memory limit.
+    InboxFull,
+    /// The message was rejected for this reason.
+    Rejected(InputError),
+}
+
+impl MessageStats {
+    /// Counts an inbound message by its outcome.
+    pub(crate) fn count(&mut self, outcome: ReceiveOutcome) {
+        self.received += 1;
+        *match outcome {
+            ReceiveOutcome::Accepted => &mut self.accepted,
+            ReceiveOutcome::InboxFull => &mut self.inbox_full,
+            ReceiveOutcome::Rejected(InputError::NotLocal) => &mut self.not_local,
+            ReceiveOutcome::Rejected(InputError::UnknownSender) => &mut self.unknown_sender,
+            ReceiveOutcome::Rejected(InputError::DelayTooLong) => &mut self.delay_too_long,
+            ReceiveOutcome::Rejected(InputError::Malformed) => &mut self.malformed,
+        } += 1;
+    }
+}
+
+impl LoopStats {
+    /// Returns the first accounting invariant that these counters violate, if any. Every inbound datagram and message
+    /// must have exactly one outcome.
+    #[must_use]
+    pub fn violated_invariant(&self) -> Option<&'static str> {
+        let MessageStats {
+            received,
+            accepted,
+            not_local,
+            unknown_sender,
+            malformed,
+            inbox_full,
+            delay_too_long,
+            ..
+        } = self.messages;
+        let (sockets, datagrams) = (&self.sockets, &self.datagrams);
+        if let Some(rule) = datagrams.violated_invariant() {
+            return Some(rule);
+        }
+        let encryption = &self.encryption;
+        let not_decrypted = encryption.handshake + encryption.rejected();
+        if encryption.datagrams != encryption.decrypted + not_decrypted {
+            return Some("encrypted datagrams = decrypted + handshake + rejected");
+        }
+        if sockets.received
+            != datagrams.datagrams + self.clock_datagrams + not_decrypted + sockets.truncated
+        {
+            return Some("datagrams received = decoded + clock + not decrypted + truncated");
+        }
+        if received
+            != accepted + not_local + unknown_sender + delay_too_long + malformed + inbox_full
+        {
+            return Some("messages received = accepted + rejected");
+        }
+        (received < datagrams.messages()).then_some("messages decoded <= messages received")
+    }
+}
