@@ -5,11 +5,10 @@
 //! stormglass::main(stormglass::builtin_registry())
 //! ```
 //!
-//! `stormglass new protocol NAME` generates such a program, with a small protocol, a scenario and a test. This crate
-//! only parses arguments and prints results; the logic is in the other crates.
+//! `stormglass new protocol NAME` generates such a program, with a small protocol, a scenario and a test.
 //!
-//! The default feature `builtin` provides `builtin_registry` and the `protocols` module. The standard ports and their
-//! properties are in [`spec`], which is always available.
+//! Each protocol family is a module and a Cargo feature of the same name. It has the family's ports, properties and
+//! protocols. The feature `external` runs programs in other languages as nodes. All of these are enabled by default.
 //!
 //! To test code that was not written for Stormglass, host it with [`adapter`] and search it with [`testing::Check`]. The
 //! optional feature `determinism` provides the module of that name, which virtualizes entropy and clocks.
@@ -22,27 +21,41 @@ use ron::Options;
 use ron::extensions::Extensions;
 use ron::ser::PrettyConfig;
 
-pub use commands::{main, testing};
-pub use {
-    adapter, base, consensus, coordination, detectors, engine, external, gossip, kernel, messaging,
-    multicast, replication, rpc, scenarios, serde,
-};
-
-#[doc(hidden)]
-pub use derive_more;
-#[cfg(feature = "determinism")]
-pub use determinism;
+pub use base;
+pub use builtin::builtin_registry;
+pub use builtin::families::*;
+pub use commands::main;
 pub use macros::stormglass_payload as payload;
 pub use scenarios::registry::Registry;
-pub use {builtin::builtin_registry, builtin::external_registry};
+#[doc(hidden)]
+// The code that the macros generate refers to these crates.
+pub use {derive_more, serde};
 
 /// Imports for a module that implements a protocol and its specification.
 pub mod prelude {
     pub use crate::payload;
+    pub use kernel::beside::Beside;
+    pub use kernel::disk::{Boot, Disk};
+    pub use kernel::either::{Either, Never};
+    pub use kernel::id::{MsgId, MsgIdGenerator, NodeId};
+    pub use kernel::interposer::Interposer;
+    pub use kernel::port::{
+        Arrival, AtLeast, Authenticated, FairLoss, Fifo, Group, Guarantee, Ind, Link, Logged, Net,
+        Payload, Port, Reliable, Req, Silent, Stubborn, Transmit,
+    };
     pub use kernel::port_spec::{MetricSpec, PortSpec, PropertySpec};
-    pub use kernel::prelude::*;
+    pub use kernel::protocol::{Effect, Effects, Emit, Event, Node, Protocol};
+    pub use kernel::protocol_spec::{
+        FaultAssumptions, FaultFamily, FaultModel, FaultTolerance, Hosting, Instrumentation,
+        Layers, MessageComplexity, MessageCost, ProtocolInfo, ProtocolSpec, Roles, Template,
+    };
+    pub use kernel::random::Probability;
+    pub use kernel::roles::EitherPort;
+    pub use kernel::settings::{ErrorKind, MarkInfo, Reader};
     pub use kernel::settings::{Settings, Variation};
+    pub use kernel::stack::Stack;
     pub use kernel::text::Text;
+    pub use kernel::time::{LocalTime, SimDuration};
     pub use macros::Settings;
     pub use scenarios::registry::Registry;
     pub use serde::{Deserialize, Serialize};
@@ -56,13 +69,67 @@ pub mod property {
     pub use kernel::histogram::Histogram;
     pub use kernel::invariant::{Invariant, NodeView};
     pub use kernel::overlay::Overlay;
+    pub use kernel::port_spec::{Explainer, ViolatedBound};
     pub use kernel::property::{
-        Adapted, CheckResult, Checker, Context, Disruptions, Exempt, FailurePattern, Ignored,
-        MeasuredValue, Measurement, Metric, MetricUnit, Moment, Obligation, ObligationStatus,
-        ObligationSummary, Obligations, Observation, Property, PropertyInfo, PropertyKind, RunEnd,
-        Stopwatch, Violation, always, leads_to,
+        Adapted, CheckResult, Checker, Context, Description, Disruptions, Exempt, FailurePattern,
+        Ignored, MeasuredValue, Measurement, Metric, MetricKind, MetricUnit, Moment, Obligation,
+        ObligationStatus, ObligationSummary, Obligations, Observation, Property, PropertyInfo,
+        PropertyKind, RunEnd, Stopwatch, Violation, ViolationKind, Windowing, always, leads_to,
     };
+    pub use kernel::protocol_spec::{Label, LabeledGraph, LabeledValues, MetricLabels};
+    pub use kernel::summary::{node_list, pluralize, summary};
     pub use kernel::time::SimTime;
+}
+
+/// Additional types for the settings of a protocol, and for their validation.
+pub mod settings {
+    pub use kernel::protocol_spec::Shorthand;
+    pub use kernel::random::{Delay, Sampler};
+    pub use kernel::settings::{Named, SettingError, SpannedText};
+}
+
+/// Hosts code that was not written for Stormglass: a sans-IO state machine, or `async` functions.
+pub mod adapter {
+    pub use adapter::{
+        Async, AsyncContext, AsyncProtocol, Context, Elapsed, File, Hosted, Indication, JoinHandle,
+        Log, Packet, Request, StateMachine, Storage, host, select,
+    };
+}
+
+/// Seeded entropy and virtual clocks for third-party code.
+#[cfg(feature = "determinism")]
+pub mod determinism {
+    pub use determinism::LibcInterposer;
+}
+
+/// Programs in any language as nodes.
+#[cfg(feature = "external")]
+pub mod external {
+    pub use builtin::external_registry as registry;
+    pub use external::{External, JsonPort, parse_node};
+}
+
+/// Support for `cargo test`: unit tests of one node, snapshots of traces, and searches for failures.
+///
+/// ```no_run
+/// use std::time::Duration;
+///
+/// use stormglass::base::standalone_links::ReliableLink;
+/// use stormglass::testing::Check;
+///
+/// Check::new::<ReliableLink>("tests/lossy.ron")
+///     .budget(Duration::from_secs(10))
+///     .assert_passes();
+/// ```
+pub mod testing {
+    pub use commands::testing::{Check, CheckError, CheckReport};
+    pub use engine::sim::Bounds;
+    pub use kernel::test_harness::TestHarness;
+    pub use scenarios::run::{AssertionResult, AssertionStatus, Run, Verdict};
+    pub use scenarios::search::{
+        Failure, FailureGroup, FailureKind, Goal, InconclusiveReason, Occurrences, SearchReport,
+    };
+    pub use scenarios::testing::{TestRun, runs};
 }
 
 /// Formats a value as one line of RON, such as `Give(3)`. This is the default `Display` of a [`payload`].

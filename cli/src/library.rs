@@ -1,6 +1,6 @@
 //! The scenario library and its data files, embedded in the binary. `build.rs` lists the files.
 
-use stormglass::scenarios::library::LibraryFile;
+use scenarios::library::LibraryFile;
 
 macro_rules! library_file {
     ($path:literal) => {

@@ -9,5 +9,7 @@ use stormglass::Registry;
 fn main() {
     let registry = Registry::new().with_library(library::FILES);
     let registry = registry.and(stormglass::builtin_registry());
-    stormglass::main(&registry.and(&stormglass::external_registry()))
+    #[cfg(feature = "external")]
+    let registry = registry.and(&stormglass::external::registry());
+    stormglass::main(&registry)
 }

@@ -17,6 +17,7 @@ use crate::commands::explain::ExplainArgs;
 use crate::commands::explore::ExploreArgs;
 use crate::commands::export::ExportArgs;
 use crate::commands::list::ListArgs;
+#[cfg(feature = "external")]
 use crate::commands::maelstrom::MaelstromArgs;
 use crate::commands::merge::MergeArgs;
 use crate::commands::new::NewCommand;
@@ -77,7 +78,13 @@ const COMMAND_GROUPS: [(&str, &[&str]); 4] = [
     ("Main commands", &["new", "run", "sweep", "udp"]),
     (
         "Find failures",
-        &["check", "explore", "maelstrom", "check-history"],
+        &[
+            "check",
+            "explore",
+            #[cfg(feature = "external")]
+            "maelstrom",
+            "check-history",
+        ],
     ),
     (
         "Inspect results",
@@ -384,6 +391,7 @@ See also:
     Explore(ExploreArgs),
     /// Test a program that speaks Maelstrom's protocol, in any language, in virtual time
     #[command(arg_required_else_help = true)]
+    #[cfg(feature = "external")]
     Maelstrom(MaelstromArgs),
     /// Vary parameters, and compare and plot metrics such as message complexity
     #[command(arg_required_else_help = true)]
@@ -476,6 +484,7 @@ fn run_command(out: Console, registry: &Registry, command: &Command) -> Result<E
         Command::Run(args) => commands::run::run(out, registry, args),
         Command::Check(args) => commands::check::check(out, registry, args),
         Command::Explore(args) => commands::explore::explore(out, registry, args),
+        #[cfg(feature = "external")]
         Command::Maelstrom(args) => commands::maelstrom::maelstrom(out, registry, args),
         Command::Sweep(args) => commands::sweep::sweep(out, registry, args),
         Command::Merge(args) => commands::merge::merge(out, args),

@@ -53,27 +53,18 @@ impl PlannedRun {
         })
     }
 
-    /// Returns this run with another seed, or the diagnostics if the scenario is invalid with that seed. `previous` is
-    /// the scenario for an earlier seed. If none of its other fields depends on the seed, it is reused instead of
-    /// parsing the file again.
+    /// Returns the same run with another seed.
     pub fn with_seed(
         &self,
         sources: &mut Sources,
         registry: &Registry,
         seed: u64,
-        previous: Option<Scenario>,
     ) -> Result<PlannedRun, Vec<Diagnostic>> {
         let mut overrides = self.overrides.clone();
         let set = sources.add("--seeds", format!("seed={seed}"));
         overrides.sets.push(set);
-        let scenario =
-            match previous.and_then(|mut previous| previous.reseed(seed).then_some(previous)) {
-                Some(scenario) => scenario,
-                None => {
-                    let read_result = read(sources, self.source, &overrides, registry.entries());
-                    read_result.scenario.ok_or(read_result.diagnostics)?
-                }
-            };
+        let result = read(sources, self.source, &overrides, registry.entries());
+        let scenario = result.scenario.ok_or(result.diagnostics)?;
         Ok(PlannedRun {
             scenario,
             file: self.file.clone(),

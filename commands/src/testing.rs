@@ -1,20 +1,21 @@
-//! Support for `cargo test`: searching a protocol for failures, and snapshot-testing its traces.
+//! Support for `cargo test`: searching a protocol for failures.
 
-use std::ffi::OsString;
+use std::fmt;
 use std::panic::{set_hook, take_hook};
 use std::path::Path;
 use std::sync::{Mutex, Once, PoisonError};
 use std::time::Duration;
 
-use clap::Parser;
+use engine::sim::Bounds;
 use kernel::port_spec::PortSpec;
 use scenarios::protocol_spec::{LinkRequirement, ProtocolSpec};
 use scenarios::registry::Registry;
-use scenarios::run::{is_simulating, record_panic_location};
-pub use scenarios::testing::*;
+use scenarios::run::{Verdict, is_simulating, record_panic_location};
+use scenarios::search::{Failure, FaultFamily, SearchReport, SearchSeeds};
 
-use crate::commands::check::{CheckArgs, check};
-use crate::commands::explore::{ExploreArgs, explore};
+use crate::args::Seed;
+use crate::commands::check::{CheckArgs, FaultFamilies, search};
+use crate::commands::explore::{ExploreArgs, explore_into};
 use crate::error::Error;
 use crate::exit::Exit;
 use crate::output::console::Console;
@@ -23,33 +24,36 @@ use crate::output::console::Console;
 ///
 /// The first failure is minimized and saved in the directory `NAME.failures` next to the
 /// scenario. Later searches start by running the saved failures, which makes them regression tests.
-///
-/// # Examples
-///
-/// See the tests of the crates in `examples`.
-#[must_use = "the search starts only with `assert_passes` or `assert_fails`"]
+#[must_use = "the search starts only with `run`, `assert_passes` or `assert_fails`"]
 pub struct Check {
     registry: Registry,
-    scenario: OsString,
-    budget: Option<Duration>,
-    options: Vec<OsString>,
-    implies_chaos: bool,
-    is_exhaustive: bool,
+    args: CheckArgs,
+    bounds: Option<Bounds>,
 }
 
-#[derive(Parser)]
-#[command(no_binary_name = true, args_override_self = true, name = "check")]
-struct Arguments {
-    #[command(flatten)]
-    check: CheckArgs,
+/// The results of a [`Check`]. `Display` formats the text report.
+#[derive(Clone, Debug)]
+pub struct CheckReport {
+    /// The overall result, including that of the saved failures.
+    pub verdict: Verdict,
+    /// The distinct failures that this search found.
+    pub failures: Vec<Failure>,
+    /// The runs of each scenario. Empty for an exhaustive search.
+    pub searches: Vec<SearchReport>,
+    /// The report that the command would print, with the minimized scenario and its explanation.
+    pub text: String,
 }
 
-#[derive(Parser)]
-#[command(no_binary_name = true, args_override_self = true, name = "explore")]
-struct ExploreArguments {
-    #[command(flatten)]
-    explore: ExploreArgs,
+impl fmt::Display for CheckReport {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.text)
+    }
 }
+
+/// The diagnostics of a [`Check`] that could not run, for example because its scenario is invalid.
+#[derive(Clone, Debug, thiserror::Error)]
+#[error("{0}")]
+pub struct CheckError(String);
 
 impl Check {
     /// Prepares a search of 1,000 runs of the protocol `P`. `scenario` is a scenario file or a directory of them. Cargo
@@ -57,113 +61,197 @@ impl Check {
     pub fn new<P: ProtocolSpec<Port: PortSpec, Links: LinkRequirement>>(
         scenario: impl AsRef<Path>,
     ) -> Check {
+        let args = CheckArgs {
+            files: vec![scenario.as_ref().into()],
+            max_inconclusive: CheckArgs::MAX_INCONCLUSIVE,
+            first: true,
+            implies_chaos: true,
+            ..CheckArgs::default()
+        };
         Check {
             registry: Registry::new().with::<P>(),
-            scenario: scenario.as_ref().into(),
-            budget: None,
-            options: Vec::new(),
-            implies_chaos: true,
-            is_exhaustive: false,
+            args,
+            bounds: None,
         }
+    }
+
+    /// Sets the number of runs per scenario, instead of a [budget](Check::budget).
+    ///
+    /// # Panics
+    /// Panics if `count` is 0.
+    pub fn seeds(mut self, count: u64) -> Check {
+        assert!(count > 0, "a search needs at least one seed");
+        (self.args.seeds, self.args.long) = (SearchSeeds::unsharded(1, count), None);
+        self
     }
 
     /// Limits the whole search, including minimization, by wall-clock time instead of by the number of runs.
     pub fn budget(mut self, time: Duration) -> Check {
-        self.budget = Some(time);
+        self.args.long = Some(time.into());
         self
     }
 
-    /// Varies only the seed, and injects only the faults that the scenario or an option requests.
-    pub const fn without_random_faults(mut self) -> Check {
-        self.implies_chaos = false;
+    /// Selects another set of runs, like `--seed`.
+    pub fn seed(mut self, value: u64) -> Check {
+        self.args.overriding.seed = Some(Seed {
+            value,
+            is_random: false,
+        });
         self
     }
 
-    /// Explores every execution within bounds, like `stormglass explore`, instead of sampling runs. The options are then
-    /// those of that command, such as `["--crashes", "1"]`. A search that exceeds its budget does not pass.
-    pub const fn exhaustive(mut self) -> Check {
-        self.is_exhaustive = true;
+    /// Repeats only one run of the search, like `--run`.
+    pub fn only_run(mut self, number: u64) -> Check {
+        self.args.only = Some(number);
         self
     }
 
-    /// Adds options of `stormglass check`, such as `["--vary-settings"]` or `["--set", "protocol.batch=true"]`.
-    pub fn options(mut self, options: impl IntoIterator<Item = impl Into<OsString>>) -> Check {
-        self.options.extend(options.into_iter().map(Into::into));
+    /// Selects a variant of the scenario.
+    pub fn variant(mut self, name: &str) -> Check {
+        self.args.overriding.variant = Some(name.to_owned());
         self
     }
 
-    /// Runs the search, and returns its report.
+    /// Sets a field of the scenario to a value in RON, like `--set`: `set("protocol.batch", true)`.
+    pub fn set(mut self, path: &str, value: impl fmt::Display) -> Check {
+        self.args.overriding.set.push(format!("{path}={value}"));
+        self
+    }
+
+    /// Sets a parameter of the scenario, like `-p`.
+    pub fn param(mut self, name: &str, value: impl fmt::Display) -> Check {
+        self.args.overriding.params.push(format!("{name}={value}"));
+        self
+    }
+
+    /// Adds an assertion, such as `messages <= 20`.
+    pub fn expect(mut self, assertion: &str) -> Check {
+        self.args.overriding.expect.push(assertion.to_owned());
+        self
+    }
+
+    /// Injects only faults of these families, like `--chaos`.
+    pub fn faults(mut self, families: &[FaultFamily]) -> Check {
+        self.args.chaos = Some(FaultFamilies(families.to_vec()));
+        self
+    }
+
+    /// Varies only the seed, and injects only the faults that the scenario requests.
+    pub fn without_random_faults(mut self) -> Check {
+        self.args.implies_chaos = false;
+        self
+    }
+
+    /// Also randomizes the settings that the scenario leaves unset, like `--vary-settings`.
+    pub fn vary_settings(mut self) -> Check {
+        self.args.vary_settings = true;
+        self
+    }
+
+    /// Saves failures in this directory instead of next to the scenario.
+    pub fn output(mut self, directory: impl AsRef<Path>) -> Check {
+        self.args.out = Some(directory.as_ref().into());
+        self
+    }
+
+    /// Explores every execution within `bounds`, like `stormglass explore`, instead of sampling runs. A search that
+    /// exceeds its budget does not pass.
+    pub fn exhaustive(mut self, bounds: Bounds) -> Check {
+        self.bounds = Some(bounds);
+        self
+    }
+
+    /// Runs a search that must pass.
     ///
     /// # Panics
-    /// Panics if the search finds a failure or is inconclusive, or if the scenario or an option is invalid. The message
-    /// is the report, which for a failure contains the minimized scenario and the explanation.
+    /// Panics if the search finds a failure or is inconclusive, or if [`Check::run`] fails. The message is the report.
     #[track_caller]
-    pub fn assert_passes(self) -> String {
-        let (exit, report) = self.run(false);
-        assert!(exit == Exit::Success, "the search did not pass\n\n{report}");
+    pub fn assert_passes(self) -> CheckReport {
+        let report = self.run().unwrap_or_else(|error| panic!("{error}"));
+        assert!(
+            report.verdict == Verdict::Pass,
+            "the search did not pass\n\n{report}"
+        );
         print(report)
     }
 
-    /// Runs a search that must find a violation or a panic, and returns its report. Use it with a planted bug, to test
-    /// that the scenario can expose bugs of that kind. The failure is not saved, and saved failures are not run.
+    /// Runs a search that must find a violation or a panic. Use it with a planted bug, to test that the scenario can
+    /// expose bugs of that kind. The failure is not saved, and saved failures are not run.
     ///
     /// # Panics
-    /// Panics if the search finds no failure, or if the scenario or an option is invalid.
+    /// Panics if the search finds no failure, or if [`Check::run`] fails.
     #[track_caller]
-    pub fn assert_fails(self) -> String {
-        let (exit, report) = self.run(true);
-        let has_failed = matches!(exit, Exit::Violated | Exit::Panicked);
+    pub fn assert_fails(mut self) -> CheckReport {
+        self.args.expects_failure = true;
+        let report = self.run().unwrap_or_else(|error| panic!("{error}"));
+        let has_failed = matches!(report.verdict, Verdict::Fail | Verdict::Panicked);
         assert!(has_failed, "the search found no failure\n\n{report}");
         print(report)
     }
 
-    fn run(self, expects_failure: bool) -> (Exit, String) {
+    /// Runs the search.
+    ///
+    /// # Errors
+    /// Fails if the scenario or an override is invalid, or if a file cannot be read or written.
+    pub fn run(self) -> Result<CheckReport, CheckError> {
         silence_protocol_panics();
         // A console is `Copy`, so it cannot own its buffer. Only the empty buffer is leaked.
         let buffer: &Mutex<String> = Box::leak(Box::default());
         let out = Console::capturing(buffer);
-        let result = match self.is_exhaustive {
-            true => self
-                .parse_explore(expects_failure)
-                .and_then(|args| explore(out, &self.registry, &args)),
-            false => self
-                .parse(expects_failure)
-                .and_then(|args| check(out, &self.registry, &args)),
+        let (mut failures, mut searches) = (Vec::new(), Vec::new());
+        let result = match self.bounds {
+            Some(bounds) => self
+                .explore_args(bounds)
+                .and_then(|args| explore_into(out, &self.registry, &args, &mut failures)),
+            None => search(out, &self.registry, &self.args).map(|results| {
+                for scenario in results.scenarios {
+                    failures.extend(scenario.failures.into_iter().map(|it| it.failure));
+                    searches.push(scenario.search);
+                }
+                results.verdict
+            }),
         };
         let exit = result.unwrap_or_else(|error| out.report(error));
-        let mut report = buffer.lock().unwrap_or_else(PoisonError::into_inner);
-        (exit, std::mem::take(&mut report))
-    }
-
-    fn parse_options<T: Parser>(&self) -> Result<T, Error> {
-        let arguments = [&self.scenario].into_iter().chain(&self.options);
-        T::try_parse_from(arguments)
-            .map_err(|error| Error::unlabeled(Exit::Usage, error.to_string()))
-    }
-
-    fn parse_explore(&self, expects_failure: bool) -> Result<ExploreArgs, Error> {
-        let ExploreArguments { explore } = self.parse_options()?;
-        Ok(ExploreArgs {
-            time_limit: self.budget.map(Into::into).or(explore.time_limit),
-            expects_failure,
-            ..explore
+        let text = std::mem::take(&mut *buffer.lock().unwrap_or_else(PoisonError::into_inner));
+        let verdict = match exit {
+            Exit::Success => Verdict::Pass,
+            Exit::Inconclusive => Verdict::Inconclusive,
+            Exit::Violated => Verdict::Fail,
+            Exit::Panicked => Verdict::Panicked,
+            Exit::Nondeterminism => Verdict::Nondeterministic,
+            _ => return Err(CheckError(text)),
+        };
+        Ok(CheckReport {
+            verdict,
+            failures,
+            searches,
+            text,
         })
     }
 
-    fn parse(&self, expects_failure: bool) -> Result<CheckArgs, Error> {
-        let Arguments { check } = self.parse_options()?;
-        let sets_seeds = |option: &OsString| option.to_string_lossy().starts_with("--seeds");
-        if self.budget.is_some() && self.options.iter().any(sets_seeds) {
+    fn explore_args(&self, bounds: Bounds) -> Result<ExploreArgs, Error> {
+        let args = self.args.clone();
+        if args.vary_settings
+            || args.chaos.is_some()
+            || args.only.is_some()
+            || args.seeds != SearchSeeds::default()
+        {
             return Err(Error::usage(
-                "a search has either a `budget` or `--seeds`; remove one of them",
+                "`exhaustive` cannot be combined with `seeds`, `only_run`, `faults` or `vary_settings`",
             ));
         }
-        Ok(CheckArgs {
-            long: self.budget.map(Into::into).or(check.long),
-            first: true,
-            implies_chaos: self.implies_chaos,
-            expects_failure,
-            ..check
+        Ok(ExploreArgs {
+            file: args.files.into_iter().next(),
+            crashes: Some(bounds.crashes),
+            restarts: Some(bounds.restarts),
+            losses: Some(bounds.losses),
+            duplicates: Some(bounds.duplicates),
+            timers: Some(bounds.timers),
+            time_limit: args.long,
+            overrides: args.overriding,
+            output_dir: args.out,
+            expects_failure: args.expects_failure,
+            ..ExploreArgs::default()
         })
     }
 }
@@ -173,7 +261,7 @@ impl Check {
     clippy::print_stdout,
     reason = "the test harness captures only the printing macros"
 )]
-fn print(report: String) -> String {
+fn print(report: CheckReport) -> CheckReport {
     print!("{report}");
     report
 }

@@ -4,7 +4,7 @@ use std::fs;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;
 
-use stormglass::testing::Check;
+use stormglass::testing::{Check, CheckReport, Failure, FailureKind};
 use tempfile::TempDir;
 
 use crate::paxos::AsyncPaxos;
@@ -25,7 +25,7 @@ fn check(directory: &TempDir) -> Check {
     Check::new::<AsyncPaxos>(directory.path().join("paxos.ron"))
 }
 
-fn panic_message(test: impl FnOnce() -> String) -> String {
+fn panic_message(test: impl FnOnce() -> CheckReport) -> String {
     *catch_unwind(AssertUnwindSafe(test))
         .unwrap_err()
         .downcast()
@@ -37,9 +37,10 @@ fn correct_protocol_passes_within_the_budget() {
     let directory = project("AsyncPaxos");
     let report = check(&directory)
         .budget(Duration::from_millis(500))
-        .assert_passes();
+        .assert_passes()
+        .text;
     assert!(report.contains("runs with random faults"), "{report}");
-    let message = panic_message(|| check(&directory).options(["--seeds", "20"]).assert_fails());
+    let message = panic_message(|| check(&directory).seeds(20).assert_fails());
     assert!(message.contains("the search found no failure"), "{message}");
     assert_eq!(fs::read_dir(directory.path()).unwrap().count(), 1);
 }
@@ -47,11 +48,7 @@ fn correct_protocol_passes_within_the_budget() {
 #[test]
 fn failure_is_minimized_explained_and_kept_as_a_regression_test() {
     let directory = project("AsyncPaxos(sync: false)");
-    let message = panic_message(|| {
-        check(&directory)
-            .options(["--seeds", "20000"])
-            .assert_passes()
-    });
+    let message = panic_message(|| check(&directory).seeds(20000).assert_passes());
     for expected in [
         "// Minimized scenario that violates: uniform_agreement",
         "its last file operation was `write ",
@@ -60,32 +57,37 @@ fn failure_is_minimized_explained_and_kept_as_a_regression_test() {
         assert!(message.contains(expected), "{message}");
     }
     assert!(!message.contains("cargo run"), "{message}");
-    let one_run = || check(&directory).options(["--seeds", "1"]);
+    let one_run = || check(&directory).seeds(1);
     assert!(panic_message(|| one_run().assert_passes()).contains("still fails"));
     assert!(panic_message(|| one_run().assert_fails()).contains("found no failure"));
     write_scenario(&directory, "AsyncPaxos");
-    let report = check(&directory).options(["--seeds", "20"]).assert_passes();
+    let report = check(&directory).seeds(20).assert_passes().text;
     assert!(report.contains("passes now"), "{report}");
 }
 
 #[test]
 fn expected_failure_is_not_saved() {
     let directory = project("AsyncPaxos");
-    let report = check(&directory)
-        .options(["--expect", "events <= 3"])
-        .assert_fails();
-    assert!(report.contains("Minimized scenario"), "{report}");
+    let report = check(&directory).expect("events <= 3").assert_fails();
+    assert_eq!(
+        report.failures,
+        [Failure::new("events <= 3", FailureKind::Metric)]
+    );
+    assert_eq!(report.searches[0].first_failing_run, Some(1));
     assert_eq!(fs::read_dir(directory.path()).unwrap().count(), 1);
     check(&directory)
         .budget(Duration::ZERO)
-        .options(["--run=3"])
+        .only_run(3)
         .assert_passes();
 }
 
 #[test]
 fn missing_sync_is_harmless_without_faults() {
     let directory = project("AsyncPaxos(sync: false)");
-    let report = check(&directory).without_random_faults().assert_passes();
+    let report = check(&directory)
+        .without_random_faults()
+        .assert_passes()
+        .text;
     assert!(report.contains("1000 runs, 0 inconclusive"), "{report}");
 }
 
@@ -95,7 +97,5 @@ fn invalid_input_fails_both_assertions() {
     for assert in [Check::assert_passes, Check::assert_fails] {
         let message = panic_message(|| assert(check(&directory)));
         assert!(message.contains("paxos.ron:5"), "{message}");
-        let message = panic_message(|| assert(check(&directory).options(["--sedes"])));
-        assert!(message.contains("unexpected argument"), "{message}");
     }
 }

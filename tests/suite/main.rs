@@ -40,6 +40,7 @@ mod metamorphic;
 mod obligations;
 mod payload;
 mod playback;
+mod public_api;
 mod published;
 mod rediscovery;
 mod reference;

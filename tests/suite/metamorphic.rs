@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use builtin::builtin_registry;
-use scenarios::format::{AssertionKind, Overrides, Scenario, Sources, read};
+use scenarios::format::{AssertionClass, AssertionKind, Overrides, Scenario, Sources, read};
 use scenarios::run::{AssertionResult, AssertionStatus, Run, RunOptions, run};
 
 use crate::golden::library_runs;
@@ -77,7 +77,7 @@ fn assert_unfired_faults_change_no_verdict(max_events: u64) {
                 // own events.
                 let title = format!("{} with {fault}", tested.scenario.name);
                 failures.extend(differences(&title, &tested.run, &run, |assertion| {
-                    assertion.kind != "metric"
+                    assertion.class != AssertionClass::Metric
                 }));
             }
         }
@@ -115,7 +115,7 @@ fn assert_omissions_match_one_way_partitions(max_events: u64) {
             // Skip `agreement` and `total_order`. They apply only to correct nodes, and a node with an omission fault
             // is not correct, whereas a partitioned node is.
             let covers_all_nodes = |assertion: &AssertionResult| {
-                assertion.kind == "always"
+                assertion.class == AssertionClass::Always
                     && !matches!(&*assertion.subject, "agreement" | "total_order")
             };
             failures.extend(differences(
@@ -146,7 +146,8 @@ fn assert_longer_deadlines_add_no_violation(max_events: u64) {
             .iter()
             .zip(execute(&scenario).assertions)
         {
-            if before.kind == "eventually" && before.status == AssertionStatus::Held {
+            if before.class == AssertionClass::Eventually && before.status == AssertionStatus::Held
+            {
                 compared += 1;
                 if after.status == AssertionStatus::Violated {
                     failures.push(format!("{}: {}", tested.scenario.name, after.text));

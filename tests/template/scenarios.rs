@@ -1,5 +1,12 @@
 //! The template's snapshot test (`commands/template/tests/scenarios.rs`), with paths adjusted for this package.
 
+#[path = "../../commands/template/ports/consensus/lib.rs"]
+mod consensus;
+#[path = "../../commands/template/ports/link/lib.rs"]
+mod link;
+#[path = "../../commands/template/ports/register/lib.rs"]
+mod register;
+
 use stormglass::testing::runs;
 
 #[test]
@@ -9,4 +16,20 @@ fn scenarios() {
             insta::assert_snapshot!(run.title().replace('/', "."), run.snapshot());
         }
     });
+}
+
+#[test]
+fn other_ports() {
+    for (port, registry) in [
+        ("consensus", consensus::registry()),
+        ("link", link::registry()),
+        ("register", register::registry()),
+    ] {
+        let directory = format!("../../commands/template/ports/{port}");
+        insta::with_settings!({snapshot_path => &directory}, {
+            for run in runs(&registry, &directory) {
+                insta::assert_snapshot!(run.title(), run.snapshot());
+            }
+        });
+    }
 }

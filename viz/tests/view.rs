@@ -52,6 +52,7 @@ fn trace() -> Trace {
         kind,
     };
     Trace {
+        values: Vec::new(),
         events: (1..).zip(events).map(record).collect(),
         strings: vec![
             "</script><img src=x onerror=alert(1)>".into(),

@@ -5,7 +5,9 @@
 //! ```
 //! # use kernel::prelude::*;
 //! # use determinism::LibcInterposer;
-//! const INTERPOSER: Option<&dyn Interposer> = Some(&LibcInterposer);
+//! fn hosting(&self) -> Hosting {
+//!     Hosting::interposed(&LibcInterposer)
+//! }
 //! ```
 //!
 //! The crate defines the C library's `getrandom`, `syscall` and `clock_gettime` in the executable. Inside a handler,

@@ -8,7 +8,6 @@ use std::time::Duration;
 
 use kernel::env::Env;
 use kernel::prelude::*;
-use kernel::protocol::TICK;
 use kernel::summary::summary;
 use macros::payload;
 
@@ -63,7 +62,7 @@ pub struct TimerKey {
 
 impl TimerKey {
     pub(crate) const TICK: TimerKey = TimerKey {
-        kind: Kind(TICK),
+        kind: Kind("tick"),
         slot: None,
     };
 }

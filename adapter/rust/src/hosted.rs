@@ -56,6 +56,10 @@ impl<M: StateMachine> Protocol for Hosted<M> {
         self.handle(input, fx);
     }
 
+    fn is_tick(timer: Self::Timer) -> bool {
+        timer == TimerKey::TICK
+    }
+
     fn leave(&mut self, fx: &mut impl Effects<Self>) {
         self.handle(Input::Leave, fx);
     }

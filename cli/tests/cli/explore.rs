@@ -3,7 +3,7 @@
 use std::fs;
 
 use stormglass::multicast::EagerSettings;
-use stormglass::testing::Check;
+use stormglass::testing::{Bounds, Check};
 
 use crate::common::{library_path, repository_root, run_combined, temp_dir};
 
@@ -140,14 +140,18 @@ fn check_explores_from_a_test() {
     let check = || {
         let check = Check::new::<EagerSettings>(library_path("exhaustive/small-eager.ron"));
         check
-            .exhaustive()
-            .options(["--crashes", "1", "--set", "nodes=3"])
+            .exhaustive(Bounds {
+                crashes: 1,
+                ..Bounds::default()
+            })
+            .set("nodes", 3)
     };
-    assert!(check().assert_passes().contains("PROVEN"));
+    assert!(check().assert_passes().text.contains("PROVEN"));
     assert!(
         check()
-            .options(["--set", "protocol.relay=false"])
+            .set("protocol.relay", false)
             .assert_fails()
+            .text
             .contains("crash-after")
     );
 }

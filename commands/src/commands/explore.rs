@@ -9,11 +9,12 @@ use clap::Args;
 use engine::sim::{Bounds, Exploration, ExplorationEnd, ExplorationProgress};
 use kernel::summary::pluralize;
 use kernel::time::SimDuration;
-use scenarios::format::{Scenario, Sources, format_size, format_size_rounded};
+use scenarios::format::{AssertionClass, Scenario, Sources, format_size, format_size_rounded};
 use scenarios::registry::Registry;
 use scenarios::run::Verdict;
 use scenarios::search::{
-    ExploredScenario, ExploredStatus, ScenarioLoader, default_bounds, explore as explore_scenario,
+    ExploredScenario, ExploredStatus, Failure, ScenarioLoader, default_bounds,
+    explore as explore_scenario,
 };
 use scenarios::storage::run_directory;
 
@@ -30,7 +31,7 @@ use crate::runner::RunnerArgs;
 use crate::runner::minimize::{failures_dir, print_and_run, save_and_run};
 
 /// Arguments of `stormglass explore`.
-#[derive(Clone, Debug, Args)]
+#[derive(Clone, Debug, Default, Args)]
 #[command(after_help = "\
 Each bound limits one execution, over all nodes. The bounds replace the scenario's faults and all
 of its times. With --from, the default for each bound except --timers is 0, and the scenario
@@ -112,6 +113,16 @@ impl ExploreArgs {
 
 /// Explores each selected scenario or variant.
 pub fn explore(out: Console, registry: &Registry, args: &ExploreArgs) -> Result<Exit, Error> {
+    explore_into(out, registry, args, &mut Vec::new())
+}
+
+/// Like [`explore`], and appends the failure of each counterexample to `failures`.
+pub fn explore_into(
+    out: Console,
+    registry: &Registry,
+    args: &ExploreArgs,
+    failures: &mut Vec<Failure>,
+) -> Result<Exit, Error> {
     let file = match (&args.from, &args.file) {
         (Some((run, _)), _) => {
             run_directory::read(&args.runs_dir, run, run_directory::RESOLVED)
@@ -128,7 +139,9 @@ pub fn explore(out: Console, registry: &Registry, args: &ExploreArgs) -> Result<
     if planned.is_empty() {
         return Err(files::nothing_to_check(&[file]));
     }
-    interrupt::install_handler(false);
+    if !out.is_captured() {
+        interrupt::install_handler(false);
+    }
     let time_limit = args
         .time_limit
         .map(|limit| Duration::from_nanos(limit.as_nanos()));
@@ -138,7 +151,7 @@ pub fn explore(out: Console, registry: &Registry, args: &ExploreArgs) -> Result<
         if index > 0 {
             out.print("\n");
         }
-        let result = explore_one(out, registry, args, (&sources, planned), deadline);
+        let result = explore_one(out, registry, args, (&sources, planned), deadline, failures);
         exit = exit.worst(result.unwrap_or_else(|error| out.report(error)));
         if interrupt::is_requested() {
             return Ok(Exit::Interrupted);
@@ -153,6 +166,7 @@ fn explore_one(
     args: &ExploreArgs,
     (sources, PlannedRun { scenario, file, .. }): (&Sources, &PlannedRun),
     deadline: Option<Instant>,
+    failures: &mut Vec<Failure>,
 ) -> Result<Exit, Error> {
     let loader = ScenarioLoader {
         sources,
@@ -193,6 +207,7 @@ fn explore_one(
     out.print(text);
     let mut exit = Exit::from(explored.verdict);
     if let Some(counterexample) = &explored.counterexample {
+        failures.push(counterexample.failure.clone());
         out.print("\n");
         // The counterexample of a saved run belongs in the current directory, not in the run directory.
         let dir = failures_dir(if args.from.is_some() { "" } else { file }, &scenario.name);
@@ -207,6 +222,7 @@ fn explore_one(
                     out,
                     loader,
                     &dir,
+                    args.from.is_none().then_some(scenario),
                     counterexample,
                     &RunnerArgs::with_runs_dir(&args.runs_dir),
                 )?
@@ -281,13 +297,14 @@ fn format_assertions(out: Console, explored: &ExploredScenario) -> String {
     let width = explored
         .assertions
         .iter()
-        .map(|(text, _)| text.chars().count())
+        .map(|(it, _)| it.text.chars().count())
         .max()
         .unwrap_or(0);
     let mut lines = String::new();
-    for (text, status) in &explored.assertions {
+    for (assertion, status) in &explored.assertions {
+        let text = &assertion.text;
         let (sign, style, detail) = match status {
-            ExploredStatus::Proven if text.contains("eventually ") => (
+            ExploredStatus::Proven if assertion.kind.class() == AssertionClass::Eventually => (
                 "✔",
                 Style::Success,
                 "proven in every quiescent state, without the deadline".to_owned(),

@@ -67,7 +67,7 @@ pub fn format_params(scenario: &Scenario) -> String {
 
 /// The hint that follows a report of nondeterminism.
 pub const NONDETERMINISM_CAUSES: &str = "likely causes: `rand::rng()` or `thread_rng()` (use `fx.pick`), iterating over a `HashMap` or `HashSet` \
-    (use `BTreeMap`), the system clock (use `fx.now`), static state, or threads; in a hosted library, `ProtocolSpec::INTERPOSER` \
+    (use `BTreeMap`), the system clock (use `fx.now`), static state, or threads; in a hosted library, `Hosting::interposed` \
     makes the first three deterministic (see docs/existing-code.md); an external program may read files, \
     sockets, thread IDs or CPU time (see docs/external-nodes.md)";
 

@@ -90,19 +90,22 @@ pub fn failure_path(dir: &Path, property: &str, text: &str) -> PathBuf {
 }
 
 /// Saves a minimized scenario, runs it and prints its report. The run becomes `latest`. Also returns the file's path.
+/// `base` is the scenario that was searched, if it is known.
 pub fn save_and_run(
     out: Console,
     loader: ScenarioLoader<'_>,
     dir: &Path,
+    base: Option<&Scenario>,
     minimized: &MinimizedScenario,
     args: &RunnerArgs,
 ) -> Result<(Exit, String), Error> {
     let create_result =
         fs::create_dir_all(dir).map_err(|error| run_directory::error_with_path(dir, &error));
-    let text = minimized.text_in(dir);
+    let relative = base.map(|base| minimized.relative_to(loader, base));
+    let text = relative.as_ref().unwrap_or(minimized).text_in(dir);
     let path = failure_path(dir, &minimized.failure.property, &text);
     let path_text = path.display().to_string();
-    out.print(format_args!("{text}\n"));
+    out.print(format_args!("{}\n", minimized.text_in(dir)));
     let write_result =
         create_result.and_then(|()| run_directory::write_atomically(&path, text.as_bytes()));
     let mut sources = loader.sources.clone();

@@ -1,10 +1,9 @@
 //! Reads the report and the violations of a saved run.
 
-use std::fmt::Write;
 use std::path::Path;
 
 use scenarios::storage::run_directory;
-use serde_json::Value;
+use serde::Deserialize;
 
 use crate::build_id::note_if_other_build;
 use crate::error::Error;
@@ -22,27 +21,32 @@ pub fn read_report(out: Console, root: &Path, run: &str) -> Result<String, Error
     Ok(report.replace("explain latest#", &command))
 }
 
-/// Returns the sections of the report that describe violations caused by `event`.
+/// Describes the violations that `event` caused.
 pub fn violations_at_event(root: &Path, run: &str, event: u64) -> String {
-    let read = |name| run_directory::read(root, run, name).map(|(text, _)| text);
-    let (Ok(report), Ok(result)) = (read(run_directory::REPORT), read(run_directory::RESULT))
-    else {
-        return String::new();
-    };
-    let result: Value = serde_json::from_str(&result).unwrap_or_default();
-    let assertions = result["properties"].as_array().into_iter().flatten();
-    let parts = split_sections(&report)
-        .into_iter()
-        .filter(|section| is_assertion_line(section[0]));
     let mut text = String::new();
-    for (assertion, section) in assertions.zip(parts) {
-        let detail = assertion["detail"].as_str().unwrap_or_default();
-        let mentions_event = detail.ends_with(&format!("(event {event})"));
-        if assertion["violation"]["since_event"] == event
-            || assertion["violation"].is_object() && mentions_event
-        {
-            // Writing to a String cannot fail.
-            let _ = writeln!(text, "\n{}", section.join("\n"));
+    for SavedAssertion {
+        expect,
+        detail,
+        violation,
+    } in read_assertions(root, run)
+    {
+        let is_caused =
+            |it: &SavedViolation| it.since_event == event || it.violating_event == Some(event);
+        let Some(violation) = violation.filter(is_caused) else {
+            continue;
+        };
+        text += &format!("\n  ✘ {expect}   {detail}\n        {}\n", violation.message);
+        for (index, step) in violation.explanation.into_iter().enumerate() {
+            let prefix = if index == 0 { "why" } else { "   " };
+            let line = step.line.map(|line| format!("line {line}"));
+            let source: Vec<String> = step.cause.into_iter().chain(line).collect();
+            text += format!(
+                "        {prefix}  {}       {}",
+                step.text,
+                source.join(", ")
+            )
+            .trim_end();
+            text.push('\n');
         }
     }
     text
@@ -59,50 +63,52 @@ pub struct ViolationEvents {
 /// Returns the violations that are tied to an event. The list is empty if `run` is a trace file without a run
 /// directory.
 pub fn read_violations(root: &Path, run: &str) -> Vec<ViolationEvents> {
-    let read = run_directory::read(root, run, run_directory::RESULT).map(|(text, _)| text);
-    let result: Value = serde_json::from_str(&read.unwrap_or_default()).unwrap_or_default();
-    let assertions = result["properties"].as_array().into_iter().flatten();
-    let violation_events = |assertion: &Value| {
-        let violation = &assertion["violation"];
-        let event = violation["since_event"].as_u64()?;
-        let reasons = violation["explanation"].as_array().into_iter().flatten();
-        let related = reasons.filter_map(|reason| reason["event"].as_u64());
-        let related = related.collect();
-        Some(ViolationEvents { event, related })
-    };
-    assertions.filter_map(violation_events).collect()
+    let violations = read_assertions(root, run)
+        .into_iter()
+        .filter_map(|it| it.violation);
+    violations
+        .map(|it| ViolationEvents {
+            event: it.since_event,
+            related: it
+                .explanation
+                .iter()
+                .filter_map(|step| step.event)
+                .collect(),
+        })
+        .collect()
 }
 
-/// Splits a report into sections. An assertion's result and its indented explanation form one section, and every other
-/// line is a section by itself.
-fn split_sections(report: &str) -> Vec<Vec<&str>> {
-    let mut parts: Vec<Vec<&str>> = Vec::new();
-    for line in report.lines() {
-        match parts.last_mut() {
-            Some(section) if is_assertion_line(section[0]) && line.starts_with("        ") => {
-                section.push(line)
-            }
-            _ => parts.push(vec![line]),
-        }
-    }
-    parts
+/// The parts of `result.json` that describe violations.
+#[derive(Deserialize)]
+struct SavedResult {
+    properties: Vec<SavedAssertion>,
 }
 
-/// Returns whether this line starts the result of an assertion.
-fn is_assertion_line(line: &str) -> bool {
-    ["  ✔ ", "  ✘ ", "  ? "]
-        .iter()
-        .any(|sign| line.starts_with(sign))
+#[derive(Deserialize)]
+struct SavedAssertion {
+    expect: String,
+    detail: String,
+    violation: Option<SavedViolation>,
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
+#[derive(Deserialize)]
+struct SavedViolation {
+    message: String,
+    since_event: u64,
+    violating_event: Option<u64>,
+    explanation: Vec<SavedStep>,
+}
 
-    #[test]
-    fn explanation_lines_stay_with_their_assertion() {
-        let report = "name\n\n  ✘ a   violated\n        node 1\n        why  x\n  ✔ b\n\nFAIL\n            real\n";
-        let lengths: Vec<_> = split_sections(report).iter().map(Vec::len).collect();
-        assert_eq!(lengths, [1, 1, 3, 1, 1, 1, 1]);
-    }
+#[derive(Deserialize)]
+struct SavedStep {
+    event: Option<u64>,
+    text: String,
+    cause: Option<String>,
+    line: Option<u64>,
+}
+
+fn read_assertions(root: &Path, run: &str) -> Vec<SavedAssertion> {
+    let file = run_directory::read(root, run, run_directory::RESULT).ok();
+    let result = file.and_then(|(text, _)| serde_json::from_str::<SavedResult>(&text).ok());
+    result.map_or(Vec::new(), |it| it.properties)
 }

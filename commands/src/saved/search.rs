@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
+use scenarios::search::{Failure, SearchReport};
 use serde::{Deserialize, Serialize};
 
 use crate::exit::Exit;
@@ -38,21 +39,17 @@ pub struct ScenarioResult {
     pub verdict: Exit,
     /// The reason for a verdict that no failure explains.
     pub reason: Option<String>,
-    pub runs: u64,
-    pub failed_runs: usize,
-    pub inconclusive_runs: u64,
+    #[serde(flatten)]
+    pub search: SearchReport,
     /// Maximum percentage of inconclusive runs.
     pub max_inconclusive: u64,
-    /// Whether the search checks at least one assertion.
-    pub has_assertions: bool,
-    /// The `sometimes` assertions and expected violations that no run satisfied.
-    pub unreached_goals: Vec<String>,
-    pub first_failing_run: Option<u64>,
     /// Median number of runs until the first failure, with `--searches`.
     pub median_runs_to_failure: Option<String>,
     pub known_failures: Vec<KnownFailure>,
     /// The distinct failures, the smallest first.
     pub failures: Vec<FoundFailure>,
+    /// The failures that occurred only together with one of `failures`. Another shard may have found them alone.
+    pub related_failures: Vec<FoundFailure>,
     /// The text report.
     pub report: String,
 }
@@ -80,12 +77,12 @@ impl KnownFailure {
 /// A failure that the search found.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct FoundFailure {
-    /// The name of the property, the text of the metric assertion, `panic` or `determinism`.
-    pub property: String,
+    #[serde(flatten)]
+    pub failure: Failure,
     /// The violated assertion, if it is in a file.
     pub location: Option<Location>,
     /// Number of runs with this failure.
-    pub runs: usize,
+    pub runs: u64,
     pub first_run: u64,
     /// The command that repeats the first run.
     pub reproduce: String,
@@ -96,6 +93,8 @@ pub struct FoundFailure {
 /// A minimized scenario.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Minimized {
+    /// The failure that it reproduces: the main failure of its group, or one that occurred in the same runs.
+    pub failure: Failure,
     /// The saved file, if any.
     pub file: Option<String>,
     /// Number of messages that its run delivers.
@@ -129,24 +128,8 @@ impl SearchResults {
 impl ScenarioResult {
     /// Returns the reason why a search that found no failure is inconclusive, or `None` if it passes.
     pub fn inconclusive_reason(&self) -> Option<String> {
-        let limit = self.max_inconclusive;
-        Some(if self.runs == 0 {
-            "no run was executed".to_owned()
-        } else if !self.has_assertions {
-            "no assertion was checked; add one with `--expect`".to_owned()
-        } else if self.inconclusive_runs == self.runs {
-            "every run was inconclusive".to_owned()
-        } else if self.inconclusive_runs.saturating_mul(100) > limit.saturating_mul(self.runs) {
-            format!(
-                "more than {limit}% of the runs were inconclusive (`--max-inconclusive` sets the limit)"
-            )
-        } else {
-            let goal = self.unreached_goals.first()?;
-            match goal.contains("sometimes") {
-                true => format!("no run satisfied `{goal}`"),
-                false => format!("no run had the expected violation of `{goal}`"),
-            }
-        })
+        let reason = self.search.inconclusive_reason(self.max_inconclusive)?;
+        Some(reason.to_string())
     }
 
     /// Returns the known failures that do not pass yet.
@@ -169,7 +152,7 @@ impl ScenarioResult {
             location: failure.location.clone(),
             message: format!(
                 "{} fails in {} of {} runs; reproduce: {}",
-                failure.property, failure.runs, self.runs, failure.reproduce
+                failure.failure.property, failure.runs, self.search.runs, failure.reproduce
             ),
         });
         let known = self

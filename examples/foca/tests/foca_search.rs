@@ -3,31 +3,25 @@
 use foca_example::Foca;
 use stormglass::testing::Check;
 
-fn check(scenario: &str, options: &[&str]) -> Check {
-    Check::new::<Foca>(scenario).options(options)
+fn check(scenario: &str) -> Check {
+    Check::new::<Foca>(scenario)
 }
 
 #[test]
 fn churn_passes_with_the_workaround() {
-    check(
-        "scenarios/churn.ron",
-        &["--vary-settings", "--seeds", "500"],
-    )
+    check("scenarios/churn.ron").vary_settings().seeds(500)
     .assert_passes();
 }
 
 #[test]
 fn announcing_only_once_is_found() {
-    check("scenarios/churn.ron", &["--variant", "planted-bug"]).assert_fails();
+    check("scenarios/churn.ron").variant("planted-bug").assert_fails();
 }
 
 #[test]
 fn silent_cluster_is_found() {
-    let report = check(
-        "scenarios/cluster.ron",
-        &["--chaos", "partitions", "--seeds", "3000"],
-    )
-    .assert_fails();
+    let report = check("scenarios/cluster.ron").faults(&[stormglass::prelude::FaultFamily::Partitions]).seeds(3000)
+    .assert_fails().text;
     assert!(
         report.contains("renewed its identity, which stops its timers"),
         "{report}"

@@ -16,29 +16,29 @@ fn directory(test: &str) -> String {
 
 fn check(test: &str, scenario: &str) -> Check {
     let directory = directory(test);
-    Check::new::<OmniPaxos>(scenario).options(["--output", &directory, "--runs-dir", &directory])
+    Check::new::<OmniPaxos>(scenario).output(&directory)
 }
 
 #[test]
 fn search_finds_planted_bug() {
     let report = check("planted", "scenarios/cluster.ron")
-        .options(WORKAROUNDS)
-        .options(["--set", "protocol.bug=SkipsSync"])
-        .assert_fails();
+        .set("protocol.workarounds", true)
+        .set("protocol.bug", "SkipsSync")
+        .assert_fails().text;
     assert!(report.contains("had not synced"), "{report}");
 }
 
 #[test]
 fn search_finds_delta_snapshot_bug() {
-    let report = check("delta", "scenarios/cluster.ron").assert_fails();
+    let report = check("delta", "scenarios/cluster.ron").assert_fails().text;
     assert!(report.contains("delta_snapshot`"), "{report}");
 }
 
 #[test]
 fn search_passes_with_workarounds() {
     check("workarounds", "scenarios")
-        .options(WORKAROUNDS)
-        .options(["--vary-settings", "--seeds", "300"])
+        .set("protocol.workarounds", true)
+        .vary_settings().seeds(300)
         .assert_passes();
 }
 

@@ -3,55 +3,43 @@
 use raft_rs_example::RaftRs;
 use stormglass::testing::Check;
 
-fn check(scenario: &str, options: &[&str]) -> Check {
-    Check::new::<RaftRs>(scenario).options(options)
+fn check(scenario: &str) -> Check {
+    Check::new::<RaftRs>(scenario)
 }
 
 #[test]
 fn options_other_than_batching_pass() {
-    let options = ["--vary-settings", "--set", "protocol.batch_append=false"];
-    check("scenarios/cluster.ron", &options).assert_passes();
+    check("scenarios/cluster.ron").vary_settings().set("protocol.batch_append", false).assert_passes();
 }
 
 #[test]
 fn sending_before_syncing_is_found() {
-    let report = check("scenarios/cluster.ron", &["--variant", "planted-bug"]).assert_fails();
+    let report = check("scenarios/cluster.ron").variant("planted-bug").assert_fails().text;
     assert!(report.contains("had not synced"), "{report}");
 }
 
 #[test]
 fn gap_in_batched_append_is_found() {
-    let report = check("scenarios/cluster.ron", &["--variant", "batch-append"]).assert_fails();
+    let report = check("scenarios/cluster.ron").variant("batch-append").assert_fails().text;
     assert!(report.contains("entries are not contiguous"), "{report}");
     assert!(!report.contains(" tick at "), "{report}");
 }
 
 #[test]
 fn panic_of_a_removed_leader_is_found() {
-    let report = check("scenarios/membership.ron", &[]).assert_fails();
+    let report = check("scenarios/membership.ron").assert_fails().text;
     assert!(
         report.contains("the leader applied its own removal"),
         "{report}"
     );
 }
 
+/// raft-rs samples its election timeouts from the operating system's entropy, which the interposer replaces.
 #[test]
 fn runs_repeat_exactly() {
-    use stormglass::scenarios::format::{Overrides, Sources, read};
-    use stormglass::scenarios::run::Replications;
-
-    let registry = stormglass::Registry::new().with::<RaftRs>();
-    let mut sources = Sources::new();
-    let file = sources.add("cluster.ron", include_str!("../scenarios/cluster.ron"));
-    let scenario = read(&sources, file, &Overrides::default(), registry.entries()).scenario;
-    let mut runs = Replications::new(scenario.unwrap());
-    let mut fingerprints = std::collections::BTreeSet::new();
-    for seed in 0..1_000 {
-        runs = runs.with_seed(seed).unwrap();
-        let fingerprint = runs.run().fingerprint;
-        assert_eq!(runs.run().fingerprint, fingerprint, "seed {seed}");
-        assert!(fingerprints.insert(fingerprint), "seed {seed}");
-    }
+let output = std::process::Command::new(env!("CARGO_BIN_EXE_raft-rs-example")).args(["run", "scenarios/cluster.ron", "--seeds", "1000", "--check-determinism"]).output().unwrap();
+assert!(output.status.success(), "{output:?}");
+assert!(output.stdout.ends_with(b"1000 seeds passed\n"), "{output:?}");
 }
 
 /// All nodes are killed, so the log must come from their files.

@@ -142,7 +142,7 @@ fn eventually_none(
         },
         |(), obligation, status| {
             let outcome = status.describe("caught up", "did not catch up");
-            format!("{}; the nodes {outcome}", obligation.data)
+            format!("{}; the nodes {outcome}", obligation.data).into()
         },
     )
 }

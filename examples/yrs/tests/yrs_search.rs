@@ -13,8 +13,8 @@ use yrs_example::port::{Editor, Indication, Request};
 fn passes_if_updates_are_applied_in_order() {
     for name in ["editors", "late-joiner"] {
         search(name, &format!("scenarios/{name}.ron"))
-            .options(["--vary-settings", "--seeds", "300"])
-            .options(["--set", "protocol.reject_gaps=true"])
+            .vary_settings().seeds(300)
+            .set("protocol.reject_gaps", true)
             .assert_passes();
     }
 }
@@ -22,8 +22,8 @@ fn passes_if_updates_are_applied_in_order() {
 #[test]
 fn finds_planted_bug() {
     search("planted", "scenarios/editors.ron")
-        .options(["--set", "protocol.reject_gaps=true"])
-        .options(["--set", "protocol.bug=SendsBeforeSync"])
+        .set("protocol.reject_gaps", true)
+        .set("protocol.bug", "SendsBeforeSync")
         .assert_fails();
 }
 
@@ -49,7 +49,7 @@ fn reproduces_findings() {
 /// Prepares a search that starts without saved failures and writes outside the source tree.
 fn search(name: &str, scenario: &str) -> Check {
     let output = scratch_directory(name);
-    Check::new::<Yrs>(scenario).options(["--output", &output, "--runs-dir", &output])
+    Check::new::<Yrs>(scenario).output(&output)
 }
 
 fn scratch_directory(name: &str) -> String {

@@ -13,6 +13,7 @@
 
 mod axis;
 mod byzantine;
+mod changes;
 mod chaos;
 mod churn;
 mod clocks;
@@ -38,6 +39,7 @@ mod shorthand;
 mod sweep;
 mod sweep_assertions;
 mod topology;
+mod tree;
 mod triggers;
 mod workload;
 
@@ -73,7 +75,8 @@ pub use entry::{
 };
 pub use examples::examples;
 pub use expect::{
-    Assertion, AssertionKind, Comparison, MetricExpr, Statistic, Threshold, TimeWindow,
+    Assertion, AssertionClass, AssertionKind, Comparison, MetricExpr, Statistic, Threshold,
+    TimeWindow,
 };
 pub(crate) use fault_value::FaultValue;
 pub use faults::fault_kinds;

@@ -303,7 +303,7 @@ fn read_scenario<'s>(
     );
     let resolved = fields.finish();
     let mut scenario = parsed?;
-    scenario.tree = resolved;
+    scenario.set_parsed(resolved);
     Some(scenario)
 }
 

@@ -4,6 +4,7 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::io;
 use std::path::Path;
+use std::sync::Arc;
 
 use engine::sim::{BYTES_PER_NODE, Interleaving};
 use kernel::id::NodeId;
@@ -12,6 +13,8 @@ use kernel::property::Metric;
 use kernel::protocol_spec::FaultAssumptions;
 use kernel::time::SimDuration;
 
+use super::changes::ReplacedFields;
+use super::changes::parse_replaced_fields;
 use super::chaos::ChaosSettings;
 use super::churn::check_activation_limit;
 use super::entry::{ConfiguredProtocol, MetricInfo, RegistryEntry};
@@ -26,6 +29,7 @@ use super::nodes::NODES_MAX;
 use super::shorthand::{implied_node_count, parse_shorthand, reject_protocol};
 use super::sweep::{Sweep, parse_sweep};
 use super::topology::{build_overlay, graph_node_count, parse_routing, parse_topology};
+use super::tree::Parsed;
 use super::workload::{WorkloadEntry, parse_operation, parse_workload, warn_if_after_stop};
 use crate::metrics::{available_metrics, canonical_name, labeled_metric, split_label};
 use crate::overlay::TopologySpec;
@@ -106,8 +110,10 @@ pub struct Scenario {
     pub measure: Vec<String>,
     /// The source locations of fields that a report may refer to.
     pub spans: FieldSpans,
-    /// The scenario with every default filled in.
-    pub(crate) tree: RonValue,
+    /// In a saved failure, the fields in which it differs from the scenario that was searched.
+    pub(crate) replaces: Option<ReplacedFields>,
+    /// The scenario as it was parsed. [`Scenario::tree`] adds the later changes of the other fields.
+    pub(crate) parsed: Option<Arc<Parsed>>,
 }
 
 /// The source locations of selected scenario fields. `None` means that the field was omitted.
@@ -187,7 +193,7 @@ impl Scenario {
             let mut fault = fault.definition.clone();
             edit(number, &mut fault).then(|| fault.to_ron())
         });
-        let mut tree = self.tree.clone();
+        let mut tree = self.tree();
         if !self.faults.is_empty() {
             tree.set("faults", RonValue::List(faults.collect()));
         }
@@ -201,7 +207,7 @@ impl Scenario {
     }
 
     fn named_tree(&self) -> RonValue {
-        name_fault_targets(self.tree.clone(), &self.names)
+        name_fault_targets(self.tree(), &self.names)
     }
 
     /// Returns the resolved scenario with file paths relative to the given directory, which must exist.
@@ -239,7 +245,7 @@ impl Scenario {
     /// by a hash of the file's content.
     #[must_use]
     pub fn identity(&self) -> String {
-        self.tree
+        self.tree()
             .map_file_names(&FileReference::content_hash)
             .to_file_text()
     }
@@ -253,7 +259,6 @@ impl Scenario {
         let can_reseed = !self.topology.is_random();
         if can_reseed {
             self.seed = seed;
-            self.tree.set("seed", RonValue::Leaf(seed.to_string()));
         }
         can_reseed
     }
@@ -434,6 +439,7 @@ pub(super) fn parse_scenario(
     let notation = FieldType::required("map of named overrides").or("{}");
     let doc = "Named variants of this scenario, each with the fields that it overrides. `set: {\"path\": value}` works like `--set`.";
     f.take("variants", notation, doc);
+    let replaces = parse_replaced_fields(f);
     let parsed = Scenario {
         name,
         description,
@@ -466,7 +472,8 @@ pub(super) fn parse_scenario(
         sweep,
         measure: Vec::new(),
         spans,
-        tree: RonValue::List(Vec::new()),
+        replaces,
+        parsed: None,
     };
     // An interleaving issues requests regardless of their times.
     if parsed.interleaving.is_none() {

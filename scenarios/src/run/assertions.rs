@@ -11,8 +11,8 @@ use super::time_series::TimeSeries;
 use super::{Verdict, format_instant};
 use crate::confidentiality;
 use crate::format::{
-    Assertion, AssertionKind, BehaviorSpec, Comparison, FaultKind, FaultSpec, MetricExpr, Scenario,
-    SourceSpan, Statistic, StopWhen, Threshold, Timing,
+    Assertion, AssertionClass, AssertionKind, BehaviorSpec, Comparison, FaultKind, FaultSpec,
+    MetricExpr, Scenario, SourceSpan, Statistic, StopWhen, Threshold, Timing,
 };
 use crate::metrics::{self, MetricValue, Metrics};
 
@@ -47,8 +47,8 @@ impl AssertionStatus {
 pub struct AssertionResult {
     /// The source text of the assertion.
     pub text: String,
-    /// `always`, `eventually`, `sometimes` or `metric`.
-    pub kind: &'static str,
+    /// The class of the assertion.
+    pub class: AssertionClass,
     /// The name of the property, mark or metric that the assertion refers to.
     pub subject: String,
     /// The label of the property in the literature. May be empty.
@@ -102,7 +102,10 @@ impl AssertionResult {
     /// only at the end of the run.
     #[must_use]
     pub fn violating_event(&self) -> Option<Moment> {
-        let safety_violation = self.violation.as_ref().filter(|_| self.kind == "always");
+        let safety_violation = self
+            .violation
+            .as_ref()
+            .filter(|_| self.class == AssertionClass::Always);
         self.detected_at
             .or(safety_violation.map(|violation| violation.since))
     }
@@ -153,16 +156,11 @@ pub(super) fn evaluate(
                     check_confidentiality(scenario, assertion, outcome)
                 }
                 AssertionKind::Always { property } => {
-                    check_property(scenario, assertion, "always", property, outcome, verdict)
+                    check_property(scenario, assertion, property, outcome, verdict)
                 }
-                AssertionKind::Eventually { property, .. } => check_property(
-                    scenario,
-                    assertion,
-                    "eventually",
-                    property,
-                    outcome,
-                    verdict,
-                ),
+                AssertionKind::Eventually { property, .. } => {
+                    check_property(scenario, assertion, property, outcome, verdict)
+                }
                 AssertionKind::Sometimes { goal } => {
                     check_sometimes(scenario, assertion, goal, outcome, verdict)
                 }
@@ -174,7 +172,7 @@ pub(super) fn evaluate(
                     ..
                 } => {
                     let Some(metrics) = time_series.window(*window) else {
-                        let mut result = empty_result(assertion, "metric", &expr.metric);
+                        let mut result = empty_result(assertion, &expr.metric);
                         result.detail =
                             "not checked: no metric snapshots were taken during this run"
                                 .to_owned();
@@ -184,7 +182,7 @@ pub(super) fn evaluate(
                     if outcome.stop_reason == StopReason::Time
                         && from.is_some_and(|at| SimTime::ZERO.after(at) >= outcome.end_time)
                     {
-                        let mut result = empty_result(assertion, "metric", &expr.metric);
+                        let mut result = empty_result(assertion, &expr.metric);
                         result.detail = "not checked: the window starts after `stop.at`".to_owned();
                         return result;
                     }
@@ -235,7 +233,7 @@ pub(super) fn evaluate(
                     within,
                 } => {
                     let is_within_bound = |value| compare(value, *comparison, *bound).0;
-                    let mut result = empty_result(assertion, "metric", &expr.metric);
+                    let mut result = empty_result(assertion, &expr.metric);
                     (result.status, result.detail) = check_recovery(
                         scenario,
                         outcome,
@@ -407,10 +405,10 @@ pub(super) fn verdict(scenario: &Scenario, results: &[AssertionResult]) -> Verdi
     results.iter().map(verdict_of).fold(baseline, Verdict::max)
 }
 
-fn empty_result(assertion: &Assertion, kind: &'static str, subject: &str) -> AssertionResult {
+fn empty_result(assertion: &Assertion, subject: &str) -> AssertionResult {
     AssertionResult {
         text: assertion.text.clone(),
-        kind,
+        class: assertion.kind.class(),
         subject: subject.to_owned(),
         label: "",
         definition: "",
@@ -440,12 +438,11 @@ fn has_blocked_forgery(scenario: &Scenario, outcome: &SimOutcome) -> bool {
 fn check_property(
     scenario: &Scenario,
     assertion: &Assertion,
-    kind: &'static str,
     name: &str,
     outcome: &SimOutcome,
     verdict: Option<&engine::sim::PropertyVerdict>,
 ) -> AssertionResult {
-    let mut result = empty_result(assertion, kind, name);
+    let mut result = empty_result(assertion, name);
     if let Some(info) = scenario.protocol.entry.property(name) {
         (result.label, result.definition) = (info.number, info.description);
     }
@@ -539,7 +536,7 @@ fn check_confidentiality(
     }
     AssertionResult {
         definition: info.description,
-        ..check_property(scenario, assertion, "always", info.name, outcome, verdict)
+        ..check_property(scenario, assertion, info.name, outcome, verdict)
     }
 }
 
@@ -550,7 +547,7 @@ fn check_sometimes(
     outcome: &SimOutcome,
     verdict: Option<&engine::sim::PropertyVerdict>,
 ) -> AssertionResult {
-    let mut result = empty_result(assertion, "sometimes", goal);
+    let mut result = empty_result(assertion, goal);
     let expected = |other: &&Assertion| {
         other.is_enabled() && refers_to_any(&other.kind, &scenario.expect_violation)
     };
@@ -704,7 +701,7 @@ fn check_metric(
     bound: Threshold,
     trend: Option<Trend>,
 ) -> AssertionResult {
-    let mut result = empty_result(assertion, "metric", metric);
+    let mut result = empty_result(assertion, metric);
     let Some(value) = value else {
         result.detail = metrics::missing_value_reason(metric).to_owned();
         return result;

@@ -270,9 +270,12 @@ fn merge_traces(traces: Vec<Trace>) -> (Trace, BTreeMap<u64, u64>) {
     let mut messages: BTreeMap<u64, u64> = BTreeMap::new();
     let mut remaining: Vec<(VecDeque<TraceEvent>, Vec<StringId>)> = Vec::new();
     for trace in traces {
+        let mut values = trace.values.into_iter();
         let texts = trace.strings.into_iter().map(|text| {
+            let value = values.next().unwrap_or_default();
             *string_ids.entry(text.clone()).or_insert_with(|| {
                 merged.strings.push(text);
+                merged.values.push(value);
                 StringId(
                     u32::try_from(merged.strings.len() - 1)
                         .expect("there should be fewer than 2^32 summaries"),

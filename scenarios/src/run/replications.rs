@@ -64,10 +64,15 @@ impl Replications {
 
     /// Runs the scenario with its current seed and evaluates its assertions.
     pub fn run(&mut self) -> Run {
+        self.run_with(RunOptions::default())
+    }
+
+    /// Like [`Replications::run`], with additional options.
+    pub(crate) fn run_with(&mut self, options: RunOptions) -> Run {
         let options = RunOptions {
             skip_explanations: true,
             skip_recovery_times: true,
-            ..RunOptions::default()
+            ..options
         };
         // Such a run needs its own thread, and an engine cannot move between threads.
         if self.scenario.protocol.hosting.interposer.is_some() {

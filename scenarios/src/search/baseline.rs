@@ -5,8 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
 
 use engine::sim::MessageScript;
-use engine::trace::{TraceEvent, TraceEventKind, TraceSink};
-use kernel::protocol::TICK;
+use engine::trace::{TraceEvent, TraceEventKind, TraceSink, ValueInfo};
 use kernel::time::SimDuration;
 
 /// Maximum number of timer kinds, and of message kinds, to track.
@@ -23,6 +22,7 @@ const TICKS_PER_TIMEOUT: u64 = 10;
 pub(super) struct Baseline {
     timers: BTreeMap<String, (SimDuration, SimDuration)>,
     messages: BTreeSet<String>,
+    ticks: BTreeSet<String>,
 }
 
 impl Baseline {
@@ -39,6 +39,12 @@ impl Baseline {
 }
 
 impl TraceSink for Baseline {
+    fn describe(&mut self, summary: &str, info: ValueInfo) {
+        if info == ValueInfo::Tick {
+            self.ticks.insert(summary.to_owned());
+        }
+    }
+
     fn write_chunk(&mut self, events: &[TraceEvent], texts: &[String]) -> ControlFlow<()> {
         for event in events {
             match event.kind {
@@ -47,7 +53,11 @@ impl TraceSink for Baseline {
                     if let Some((min, max)) = self.timers.get_mut(kind) {
                         (*min, *max) = (duration.min(*min), duration.max(*max));
                     } else if self.timers.len() < KINDS_MAX {
-                        let periods = if kind == TICK { TICKS_PER_TIMEOUT } else { 1 };
+                        let periods = if self.ticks.contains(&texts[text.0 as usize]) {
+                            TICKS_PER_TIMEOUT
+                        } else {
+                            1
+                        };
                         let range = (duration, duration.saturating_mul(periods));
                         self.timers.insert(kind.to_owned(), range);
                     }

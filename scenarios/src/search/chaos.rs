@@ -249,26 +249,15 @@ impl Chaos {
         self.overrides_tolerance || self.baseline_exceeds_tolerance || run.too_many_faulty.is_none()
     }
 
-    /// Replaces the scenario's `Chaos(..)` with random faults, which are a deterministic function of `run`.
-    pub(super) fn inject(&self, scenario: &Scenario, tree: &mut RonValue, run: u64) {
-        self.set_limits(tree);
-        // The parser accepts `Chaos` only as the last fault.
-        if scenario.chaos().is_some()
-            && let Some(RonValue::List(faults)) = tree.field_mut("faults")
-        {
-            faults.pop();
-        }
-        self.generate(run).apply(tree);
-    }
-
-    /// Sets the event limit for runaway executions, and extends the stop time if necessary.
-    fn set_limits(&self, tree: &mut RonValue) {
-        if let Some(stop) = tree.field_mut("stop") {
-            stop.set("events", RonValue::Leaf(self.event_limit.to_string()));
-            if let Some(end) = self.extended_stop {
-                stop.set("at", RonValue::text(&end.to_string()));
-            }
-        }
+    /// Turns `scenario`, a copy of `base` or an earlier run of it, into the run for its seed. Random faults replace
+    /// `Chaos(..)`. Returns whether the result is known to be valid, so that the parser need not check it.
+    pub(super) fn inject(&self, base: &Scenario, scenario: &mut Scenario) -> bool {
+        scenario.stop.events = self.event_limit;
+        scenario.stop.at = self.extended_stop.unwrap_or(base.stop.at);
+        let perturbation = self.generate(scenario.seed);
+        let is_valid = perturbation.is_always_valid(base);
+        perturbation.apply(base, scenario);
+        is_valid
     }
 }
 
@@ -284,11 +273,15 @@ fn recovery_time(scenario: &Scenario) -> SimDuration {
 
 /// Returns the distinct string arguments of the workload's operations.
 fn workload_payloads(scenario: &Scenario) -> Vec<String> {
-    let arguments = scenario.workload.iter().filter_map(|job| {
-        let (_, arguments) = job.text.split_once("do: ")?;
-        Some(arguments.split('"').skip(1).step_by(2))
-    });
-    let all: BTreeSet<&str> = arguments.flatten().collect();
-    let unescape = |text| ron::from_str(&format!("\"{text}\"")).ok();
-    all.into_iter().filter_map(unescape).collect()
+    let (tree, mut all) = (scenario.tree(), BTreeSet::new());
+    let entries = tree
+        .field("workload")
+        .into_iter()
+        .flat_map(RonValue::children);
+    let mut values: Vec<&RonValue> = entries.filter_map(|it| it.field("do")).collect();
+    while let Some(value) = values.pop() {
+        all.extend(value.as_string());
+        values.extend(value.children());
+    }
+    all.into_iter().collect()
 }

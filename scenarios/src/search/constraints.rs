@@ -75,7 +75,7 @@ impl Constraints {
             allows_too_many_faulty: run.too_many_faulty.is_some(),
             requires_fault_free_run: is_fault_free_only && is_fault_free(run),
             marks: run.marks.keys().copied().collect(),
-            stall: (failure.is_liveness && !is_late(run, &failure.property)).then(|| Stall {
+            stall: (failure.is_liveness() && !is_late(run, &failure.property)).then(|| Stall {
                 property: failure.property.clone(),
                 latency_max: latency_max(scenario),
             }),

@@ -45,7 +45,7 @@ pub struct ExploredScenario {
     /// The size and coverage of the search.
     pub exploration: Exploration,
     /// The text and the result of each enabled assertion.
-    pub assertions: Vec<(String, ExploredStatus)>,
+    pub assertions: Vec<(Assertion, ExploredStatus)>,
     /// A scenario that reproduces the violation, if there is one and the timed engine confirmed it.
     pub counterexample: Option<MinimizedScenario>,
 }
@@ -130,7 +130,7 @@ pub fn explore(
         .protocol
         .expect("a scenario should have a protocol");
     check_support(scenario, span, from, bounds)?;
-    let mut tree = scenario.tree.clone();
+    let mut tree = scenario.tree();
     if let Some(stop) = tree.field_mut("stop") {
         stop.set(
             "when",
@@ -329,7 +329,7 @@ fn evaluate(
                     }
                 }
             };
-            (assertion.text.clone(), status)
+            (assertion.clone(), status)
         })
         .collect();
     let mut statuses = assertions.iter().map(|(_, status)| status);
@@ -405,7 +405,7 @@ fn confirm(
     counterexample: &Counterexample,
     violated: Option<&Assertion>,
 ) -> Option<MinimizedScenario> {
-    let mut tree = scenario.tree.clone();
+    let mut tree = scenario.tree();
     let after = RonValue::Leaf(counterexample.after.to_string());
     let after = (counterexample.after > 0).then_some(("after", after));
     let fields = after

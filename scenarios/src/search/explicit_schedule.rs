@@ -65,7 +65,7 @@ impl Shrinker<'_> {
             message.at = message.at.filter(|_| with_times);
         }
         let messages = RonValue::texts(&messages);
-        let mut tree = scenario.tree.clone();
+        let mut tree = scenario.tree();
         let network = tree.field_mut("network")?;
         let field_names = ["latency", "between", "fifo"];
         let kept = field_names.map(|name| Some((name, network.field_mut(name)?.clone())));
@@ -166,7 +166,7 @@ impl Shrinker<'_> {
         for &stretch in stretches {
             // Approximate a crash in the middle of a step by a crash right after or right before that step.
             for crash in [Some(1), Some(0), None] {
-                let mut tree = scenario.tree.clone();
+                let mut tree = scenario.tree();
                 let explicit = schedule.without_steps(&BTreeSet::new(), stretch);
                 apply_schedule(&mut tree, explicit);
                 // The last attempt (`crash` is `None`) keeps the original faults. If `stretch` is 1, it also keeps the

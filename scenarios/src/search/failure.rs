@@ -1,113 +1,83 @@
-//! Failure signatures, which determine whether two runs fail in the same way.
+//! The identity of a failure, which determines whether two runs fail in the same way.
 
-use std::collections::BTreeSet;
+use serde::{Deserialize, Serialize};
 
+use crate::format::AssertionClass;
 use crate::run::{AssertionResult, Run, Verdict};
 
-/// Words that appear in a violation message only when it lists many items. They are excluded from signatures.
-const LIST_WORDS: [&str; 4] = ["and", "or", "other", "more"];
-
-/// A violated property or assertion, with a signature of the violation.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+/// One way in which a run can fail. It does not depend on the wording of any message.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Failure {
     /// The name of the property, the text of the metric assertion, `panic` or `determinism`.
     pub property: String,
-    /// Whether the failure violates a metric bound. Such a bound is set by the scenario and is not a protocol
-    /// guarantee.
-    pub is_metric: bool,
-    /// Whether the failure is a liveness violation.
-    pub(super) is_liveness: bool,
-    /// The words of the violation message, excluding names and numbers, which vary between runs.
-    signature: BTreeSet<String>,
+    /// The kind of failure.
+    pub kind: FailureKind,
+}
+
+/// The kind of a [`Failure`].
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum FailureKind {
+    /// An event violated the property. Holds the name of the violation's kind, which is empty if the checker has only one.
+    Safety(String),
+    /// An obligation was not met by its deadline.
+    Liveness,
+    /// A metric violated its bound. Such a bound is set by the scenario and is not a protocol guarantee.
+    Metric,
+    /// The protocol panicked. Holds the source location, if it is known.
+    Panic(Option<String>),
+    /// Two runs with the same seed differed.
+    Nondeterminism,
 }
 
 impl Failure {
+    /// Creates a failure of a property.
+    #[must_use]
+    pub fn new(property: &str, kind: FailureKind) -> Failure {
+        Failure {
+            property: property.to_owned(),
+            kind,
+        }
+    }
+
     /// Returns the unexpected violations of a run, earliest first, because an earlier violation may cause later ones.
     #[must_use]
     pub fn from_run(run: &Run) -> Vec<Failure> {
         if run.verdict == Verdict::Nondeterministic {
-            return vec![Failure::new("determinism", "")];
+            return vec![Failure::new("determinism", FailureKind::Nondeterminism)];
         }
         if let Some(panicked) = &run.panicked {
-            // Use the location as the signature: one assertion can print many messages, and many `unwrap` calls print
-            // the same message.
-            let mut failure = Failure::new("panic", &panicked.message);
-            if let Some(location) = &panicked.location {
-                failure.signature = BTreeSet::from([location.clone()]);
-            }
-            return vec![failure];
+            return vec![Failure::new(
+                "panic",
+                FailureKind::Panic(panicked.location.clone()),
+            )];
         }
-        let violated =
-            |result: &&AssertionResult| result.is_violation() && !result.expects_violation;
-        let describe = |result: &AssertionResult| match &result.violation {
-            _ if result.kind == "metric" => Failure::from_name(&result.text, true),
-            Some(violation) if result.violating_event().is_some() => {
-                Failure::new(&result.subject, &violation.message)
-            }
-            // All liveness violations of one property count as the same failure.
-            Some(_) => Failure {
-                is_liveness: true,
-                ..Failure::new(&result.subject, "")
-            },
-            None => Failure::from_name(&result.text, true),
-        };
-        let mut violated: Vec<&AssertionResult> = run.assertions.iter().filter(violated).collect();
-        violated.sort_by_key(|result| {
-            result
-                .violating_event()
-                .map_or(u64::MAX, |violated| violated.event)
-        });
-        violated.into_iter().map(describe).collect()
+        let results = run.assertions.iter();
+        let mut violated: Vec<_> = results
+            .filter(|it| it.is_violation() && !it.expects_violation)
+            .collect();
+        violated.sort_by_key(|it| it.violating_event().map_or(u64::MAX, |moment| moment.event));
+        violated.into_iter().map(Failure::from_result).collect()
     }
 
-    /// Creates a failure without a signature from a property name or the text of a metric assertion.
+    fn from_result(result: &AssertionResult) -> Failure {
+        let violation = result.violation.as_ref();
+        match violation.filter(|_| result.class != AssertionClass::Metric) {
+            None => Failure::new(&result.text, FailureKind::Metric),
+            Some(it) if result.violating_event().is_some() => {
+                Failure::new(&result.subject, FailureKind::Safety(it.kind.0.to_owned()))
+            }
+            Some(_) => Failure::new(&result.subject, FailureKind::Liveness),
+        }
+    }
+
+    /// Returns whether a metric violated its bound.
     #[must_use]
-    pub fn from_name(property: &str, is_metric: bool) -> Failure {
-        Failure {
-            is_metric,
-            ..Failure::new(property, "")
-        }
+    pub fn is_metric(&self) -> bool {
+        self.kind == FailureKind::Metric
     }
 
-    fn new(property: &str, message: &str) -> Failure {
-        // Drop quoted strings and capitalized words, which are user data and protocol identifiers.
-        let message = message.replace(r"\\", "").replace(r#"\""#, "");
-        let unquoted: Vec<&str> = message.split('"').step_by(2).collect();
-        let unquoted = unquoted.join(" ");
-        let words = unquoted
-            .split(|c: char| !c.is_alphabetic())
-            .filter(|word| !word.starts_with(char::is_uppercase))
-            .map(|word| word.trim_end_matches('s'))
-            .filter(|word| !word.is_empty() && !LIST_WORDS.contains(word));
-        Failure {
-            property: property.to_owned(),
-            is_metric: false,
-            is_liveness: false,
-            signature: words.map(str::to_owned).collect(),
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn signature_ignores_nodes_and_values() {
-        let failure = |text| Failure::new("agreement", text);
-        let first = failure("2 of 5 correct nodes did not deliver \"hello\": node 1, node 3");
-        assert_eq!(
-            first,
-            failure("1 of 3 correct nodes did not deliver \"a b\": node 2")
-        );
-        assert_eq!(
-            failure(r#"node 1 delivered "\"red" before "blue\\" twice"#),
-            failure(r#"node 1 delivered "a" before "b" twice"#)
-        );
-        assert_ne!(first, failure("node 3 delivered \"hello\" twice"));
-        assert_eq!(
-            failure("was answered Absent, but it allows Is(1), Is(2) and others"),
-            failure("was answered Is(1), but it allows Is(2)")
-        );
+    pub(super) fn is_liveness(&self) -> bool {
+        self.kind == FailureKind::Liveness
     }
 }

@@ -4,8 +4,8 @@
 //! Scenario ──search (seeds, random faults)──▶ distinct Failures ──shrink──▶ minimized scenario for each Failure
 //! ```
 //!
-//! Both steps generate and edit faults as typed values (`FaultDefinition`), and write them into the scenario's syntax
-//! tree (`RonValue`). Generic reductions edit that tree, so they can remove anything that a scenario file can express.
+//! The search changes the typed fields of a scenario, from which its syntax tree (`RonValue`) is derived. The
+//! shrinker's reductions edit a copy of that tree, so they can remove anything that a scenario file can express.
 //! The scenario parser rejects invalid edits.
 
 mod baseline;
@@ -18,6 +18,7 @@ mod generate;
 mod perturbation;
 mod reductions;
 mod remove_node;
+mod report;
 mod requests;
 mod reseed;
 mod rng;
@@ -28,13 +29,16 @@ mod settings;
 mod shrink;
 mod storm;
 
-use crate::format::{RegistryEntry, Scenario, Sources, read_tree};
+use crate::format::{Overrides, RegistryEntry, Scenario, Sources, read, read_tree};
+use crate::run::Verdict;
 use crate::syntax::resolved::RonValue;
+use shrink::run_without_explanations;
 
 pub use crate::format::FaultFamily;
 pub use chaos::Chaos;
 pub use exhaustive::{ExploredScenario, ExploredStatus, default_bounds, explore};
-pub use failure::Failure;
+pub use failure::{Failure, FailureKind};
+pub use report::{FailureGroup, Goal, InconclusiveReason, Occurrences, SearchReport};
 pub use runner::{Search, Trial};
 pub use seeds::SearchSeeds;
 pub use shrink::{MinimizedScenario, ProgressCallback, shrink, shrink_to_smallest};
@@ -51,6 +55,33 @@ pub struct ScenarioLoader<'s> {
 }
 
 impl ScenarioLoader<'_> {
+    /// Applies the changes of a saved failure to the `current` scenario, which may contain a fix, and runs the result.
+    /// `text` is the content of the file at `path`. Returns `None` if the file or the result is invalid.
+    #[must_use]
+    pub fn rerun_saved_failure(
+        &self,
+        current: &Scenario,
+        path: &str,
+        text: String,
+    ) -> Option<Verdict> {
+        let mut sources = self.sources.clone();
+        let file = sources.add(path, text);
+        let saved = read(&sources, file, &Overrides::default(), self.registry).scenario?;
+        let mut tree = saved.applied_to(current);
+        let mut scenario = self.read(&tree).or_else(|| {
+            // A fix can require more nodes than the minimized scenario has.
+            tree.set("nodes", RonValue::Leaf(current.nodes.to_string()));
+            self.read(&tree)
+        })?;
+        let verdict = run_without_explanations(&scenario, false).verdict;
+        if verdict != Verdict::Inconclusive {
+            return Some(verdict);
+        }
+        // The saved run stops right after its violation, which can be too early to decide anything else.
+        scenario.stop.at = scenario.stop.at.saturating_add(current.stop.at);
+        Some(run_without_explanations(&scenario, false).verdict)
+    }
+
     /// Parses a scenario from its syntax tree. Returns `None` if it is invalid.
     fn read(&self, tree: &RonValue) -> Option<Scenario> {
         read_tree(self.sources, self.path, tree, self.registry)

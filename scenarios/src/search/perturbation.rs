@@ -4,10 +4,8 @@ use kernel::time::SimDuration;
 
 use crate::format::{
     ChannelChanges, ChannelOverride, Delay, DelayedMessage, FaultDefinition, FaultKind, FaultSpec,
-    FaultValue, NodeSet, Probability, Scenario, Timing,
+    NodeSet, Probability, Scenario, Timing,
 };
-use crate::syntax::resolved::RonValue;
-use crate::syntax::scalars::{to_quoted_ron, to_unquoted_ron};
 
 /// The changes that one run of a search makes to the base scenario.
 #[derive(Debug, Default)]
@@ -40,30 +38,6 @@ impl Perturbation {
         self.latency.is_some() || self.duplicate.is_some() || !self.links.is_empty()
     }
 
-    /// Applies the changes to a scenario's syntax tree.
-    pub(super) fn apply(self, tree: &mut RonValue) {
-        if let Some((gst, bound)) = &self.stabilization {
-            let fields = vec![("gst", to_quoted_ron(gst)), ("bound", to_quoted_ron(bound))];
-            let timing = RonValue::Struct("PartiallySynchronous".to_owned(), fields);
-            tree.set("timing", timing);
-        }
-        if let Some(network) = tree.field_mut("network") {
-            self.latency.write("latency", network);
-            self.duplicate.write("duplicate", network);
-            if !self.links.is_empty() {
-                let links = self.links.iter().map(LinkLatency::to_ron);
-                network.set("between", RonValue::List(links.collect()));
-            }
-            if !self.late.is_empty() {
-                network.set("late", RonValue::texts(&self.late));
-            }
-        }
-        if let Some(RonValue::List(faults)) = tree.field_mut("faults").map(RonValue::expand_default)
-        {
-            faults.extend(self.faults.iter().map(FaultDefinition::to_ron));
-        }
-    }
-
     /// Returns whether the result is valid for any values, so that the parser need not check it. Byzantine behaviors
     /// count toward a limit, and a delivery script excludes delayed messages.
     pub(super) fn is_always_valid(&self, base: &Scenario) -> bool {
@@ -72,16 +46,16 @@ impl Perturbation {
             && (self.late.is_empty() || base.network.delivery_script.is_none())
     }
 
-    /// Replaces the faults, network and timing of `scenario` with those of `base` plus the changes. The run is the same
-    /// as with [`Perturbation::apply`], which takes several times as long as a short run.
+    /// Replaces the faults, network and timing of `scenario` with those of `base` plus the changes.
     ///
-    /// The syntax tree is not updated, and the new entries have no text. Their text would only select the draws for
+    /// The new entries have no text. Their text would only select the draws for
     /// random times and node sets, which a search never generates.
-    pub(super) fn apply_without_parsing(self, base: &Scenario, scenario: &mut Scenario) {
+    pub(super) fn apply(self, base: &Scenario, scenario: &mut Scenario) {
         let span = scenario
             .spans
             .protocol
             .expect("a scenario should have a protocol");
+        scenario.parsed.clone_from(&base.parsed);
         scenario.timing = match self.stabilization {
             Some((gst, bound)) => Timing::PartiallySynchronous { gst, bound },
             None => base.timing.clone(),
@@ -124,14 +98,5 @@ impl Perturbation {
                 text: String::new(),
                 span,
             }));
-    }
-}
-
-impl LinkLatency {
-    fn to_ron(&self) -> RonValue {
-        let mut link = RonValue::Struct(String::new(), vec![("from", to_unquoted_ron(&self.from))]);
-        self.to.write("to", &mut link);
-        self.latency.write("latency", &mut link);
-        link
     }
 }

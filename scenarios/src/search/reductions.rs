@@ -89,13 +89,13 @@ pub(super) fn reductions(
         return Vec::new();
     };
     let mut all = ReductionCollector {
-        keeps_fault_ends: failure.is_liveness,
+        keeps_fault_ends: failure.is_liveness(),
         ..ReductionCollector::default()
     };
     for (index, (key, value)) in fields.iter().enumerate() {
-        let is_measured = failure.is_metric && matches!(*key, "nodes" | "workload");
+        let is_measured = failure.is_metric() && matches!(*key, "nodes" | "workload");
         // Keep the stabilization time. Deadlines cannot be met on a network that stays slow.
-        let stabilizes = *key == "timing" && failure.is_liveness && has_delays(fields);
+        let stabilizes = *key == "timing" && failure.is_liveness() && has_delays(fields);
         if !REDUCIBLE_FIELDS.contains(key) || value.is_default() || is_measured || stabilizes {
             continue;
         }
@@ -401,7 +401,14 @@ mod tests {
             String::new(),
             vec![("nodes", RonValue::Leaf("2".to_owned())), faults],
         );
-        let all = reductions(&tree, &Failure::from_name("agreement", false), &["node"]);
+        let all = reductions(
+            &tree,
+            &Failure::new(
+                "agreement",
+                crate::search::FailureKind::Safety(String::new()),
+            ),
+            &["node"],
+        );
         let texts = all.iter().map(|reduction| match &reduction.edit {
             Edit::Replace(other) => other.to_line().len(),
             Edit::Remove(_) | Edit::RemovePair(..) => 0,
@@ -440,7 +447,14 @@ mod tests {
         };
         let others = |text: &str| {
             let tree = RonValue::Struct(String::new(), vec![("faults", crash(text))]);
-            let all = reductions(&tree, &Failure::from_name("agreement", false), &["node"]);
+            let all = reductions(
+                &tree,
+                &Failure::new(
+                    "agreement",
+                    crate::search::FailureKind::Safety(String::new()),
+                ),
+                &["node"],
+            );
             let all = all.iter().map(|reduction| reduction.apply(&tree).to_line());
             all.filter(|line| line.contains("node")).collect::<Vec<_>>()
         };

@@ -135,11 +135,11 @@ mod tests {
             &["0->3 Vote #1", "0->1 Vote #1 at 5ms", "3->0 Yes #1"],
         );
         let three = scenario(3, &[1], &["0->1 Vote #1 at 5ms"]);
-        assert_eq!(without_node(&four, 3).map(text), Some(text(three.tree)));
+        assert_eq!(without_node(&four, 3).map(text), Some(text(three.tree())));
         let renumbered = scenario(3, &[2], &["0->2 Vote #1", "2->0 Yes #1"]);
         assert_eq!(
             without_node(&four, 1).map(text),
-            Some(text(renumbered.tree))
+            Some(text(renumbered.tree()))
         );
         assert_eq!(without_node(&scenario(1, &[], &[]), 0), None);
     }

@@ -19,7 +19,7 @@ pub(super) fn expand_workload(
     until: u64,
     stretch: u64,
 ) -> Option<RonValue> {
-    let mut tree = scenario.tree.clone();
+    let mut tree = scenario.tree();
     let RonValue::List(jobs) = tree.field_mut("workload")?.expand_default() else {
         return None;
     };

@@ -61,7 +61,7 @@ impl Shrinker<'_> {
         mut candidate: RonValue,
     ) -> Option<RonValue> {
         // Liveness and metric failures have no violating event that could occur earlier.
-        if self.failure.is_liveness || self.failure.is_metric {
+        if self.failure.is_liveness() || self.failure.is_metric() {
             return None;
         }
         let mut fewest = self.count_deliveries(original)?;

@@ -7,14 +7,15 @@ use kernel::time::SimTime;
 
 use super::ScenarioLoader;
 use super::chaos::Chaos;
-use super::failure::Failure;
+use super::failure::{Failure, FailureKind};
+use super::report::Goal;
 use super::seeds::SearchSeeds;
 use super::settings;
 use super::shrink::{ProgressCallback, run_without_explanations};
-use crate::format::Scenario;
-use crate::format::{Assertion, AssertionKind};
+use crate::format::{Assertion, AssertionClass, AssertionKind};
+use crate::format::{Scenario, TraceLevel};
 use crate::pool::run_in_order;
-use crate::run::{AssertionResult, Replications, Run, format_instant};
+use crate::run::{AssertionResult, FaultReport, Replications, Run, RunOptions, format_instant};
 use crate::syntax::resolved::RonValue;
 
 /// A randomized search for failures of one scenario.
@@ -79,6 +80,18 @@ impl Search<'_> {
         progress: &ProgressCallback<'_>,
         on_trial: &mut dyn FnMut(Trial) -> ControlFlow<()>,
     ) -> u64 {
+        self.run_with(&RunOptions::default(), runs, jobs, progress, on_trial)
+    }
+
+    /// Like [`Search::run`], with options for each run.
+    pub fn run_with(
+        &self,
+        options: &RunOptions,
+        runs: SearchSeeds,
+        jobs: usize,
+        progress: &ProgressCallback<'_>,
+        on_trial: &mut dyn FnMut(Trial) -> ControlFlow<()>,
+    ) -> u64 {
         let worker = || {
             let mut last: Option<Replications> = None;
             let mut combination: Option<Combination> = None;
@@ -94,10 +107,9 @@ impl Search<'_> {
                         .or_else(|| self.combination(seed));
                     let reused = last.take().filter(|_| previous == number(&combination));
                     let search = self.with_combination(combination.as_ref());
-                    let reused = reused.and_then(|last| search.next_replication(last, seed));
-                    let mut replications =
-                        reused.or_else(|| search.untraced_scenario(seed).map(Replications::new))?;
-                    let trial = search.evaluate(seed, &replications.run());
+                    let mut replications = search.replication(reused, seed)?;
+                    let run = replications.run_with(options.clone());
+                    let trial = search.evaluate(replications.scenario(), &run, options);
                     last = Some(replications);
                     Some(trial)
                 })
@@ -139,7 +151,7 @@ impl Search<'_> {
     /// Returns the assertions that need to be satisfied in only one run of the search: `sometimes` assertions and
     /// expected violations.
     #[must_use]
-    pub fn goals(&self) -> Vec<&str> {
+    pub fn goals(&self) -> Vec<Goal> {
         let expects_violation = !self.scenario.expect_violation.is_empty();
         let is_goal = |assertion: &&Assertion| match &assertion.kind {
             AssertionKind::Sometimes { .. } => !expects_violation,
@@ -149,17 +161,32 @@ impl Search<'_> {
             AssertionKind::Metric { .. } | AssertionKind::Recovery { .. } => false,
         };
         let checked = self.scenario.expect.iter().filter(|it| self.checks(it));
-        checked.filter(is_goal).map(|it| it.text.as_str()).collect()
+        let goal = |it: &Assertion| Goal {
+            assertion: it.text.clone(),
+            is_violation: expects_violation,
+        };
+        checked.filter(is_goal).map(goal).collect()
     }
 
-    fn evaluate(&self, seed: u64, run: &Run) -> Trial {
-        let base_faults = self.scenario.fixed_fault_count();
+    fn evaluate(&self, scenario: &Scenario, run: &Run, options: &RunOptions) -> Trial {
+        // The reports of the network faults come first, and those of the random faults last.
+        let listed = &run.faults[run.faults.len().saturating_sub(scenario.faults.len())..];
+        let base_faults = &listed[..self.scenario.fixed_fault_count().min(listed.len())];
         let is_checked = |result: &&AssertionResult| {
             let mut assertions = self.scenario.expect.iter();
             self.chaos.is_none() || assertions.any(|it| it.text == result.text && self.checks(it))
         };
         let results: Vec<&AssertionResult> = run.assertions.iter().filter(is_checked).collect();
-        let mut trial = Trial::from_run(seed, base_faults, run, &results);
+        let mut trial = Trial::from_run(scenario.seed, base_faults, run, &results);
+        if let Some(fault) = run
+            .faults
+            .iter()
+            .find(|it| options.strict && it.is_vacuous())
+        {
+            trial
+                .inconclusive
+                .get_or_insert_with(|| format!("{} never fired", fault.id));
+        }
         if let Some(chaos) = self.chaos {
             let is_tolerable = chaos.is_within_fault_model(run);
             if !is_tolerable {
@@ -169,11 +196,13 @@ impl Search<'_> {
             trial.failures.retain(|failure| {
                 let name = failure.property.as_str();
                 // These are bugs regardless of how many nodes are faulty.
-                matches!(name, "panic" | "determinism")
-                    || is_tolerable
-                        && results
-                            .iter()
-                            .any(|it| it.subject == name || it.text == name)
+                matches!(
+                    failure.kind,
+                    FailureKind::Panic(_) | FailureKind::Nondeterminism
+                ) || is_tolerable
+                    && results
+                        .iter()
+                        .any(|it| it.subject == name || it.text == name)
             });
         }
         trial
@@ -183,8 +212,13 @@ impl Search<'_> {
     #[must_use]
     pub fn scenario(&self, seed: u64) -> Option<Scenario> {
         let combination = self.combination(seed);
-        self.loader
-            .read(&self.with_combination(combination.as_ref()).tree(seed))
+        let search = self.with_combination(combination.as_ref());
+        let mut scenario = search.seeded(seed)?;
+        let Some(chaos) = search.chaos else {
+            return Some(scenario);
+        };
+        chaos.inject(search.scenario, &mut scenario);
+        self.loader.read(&scenario.tree())
     }
 
     /// Returns the scenario of a failed run, with only those sampled settings that the failure needs.
@@ -223,50 +257,46 @@ impl Search<'_> {
         }
     }
 
-    /// Turns the previous run into the run for `seed`, which reuses its scenario and engine. Returns `None` if the
-    /// scenario must be parsed again.
-    fn next_replication(&self, previous: Replications, seed: u64) -> Option<Replications> {
-        let mut next = previous.with_seed(seed)?;
-        if let Some(chaos) = self.chaos {
-            let perturbation = Some(chaos.generate(seed));
-            let perturbation = perturbation.filter(|it| it.is_always_valid(self.scenario))?;
-            perturbation.apply_without_parsing(self.scenario, next.scenario_mut());
+    /// Returns the run for `seed`, or `None` if it is invalid. Reuses the scenario and the engine of the previous run if
+    /// possible, because parsing takes several times as long as a short run.
+    fn replication(&self, previous: Option<Replications>, seed: u64) -> Option<Replications> {
+        let reused = previous.and_then(|it| it.with_seed(seed));
+        let mut next = reused.or_else(|| self.seeded(seed).map(Replications::new))?;
+        if self
+            .chaos
+            .is_some_and(|chaos| !chaos.inject(self.scenario, next.scenario_mut()))
+        {
+            next = Replications::new(self.loader.read(&next.scenario().tree())?);
         }
+        next.scenario_mut().trace = TraceLevel::Off;
         Some(next)
     }
 
-    /// Returns the scenario for a seed with tracing disabled.
-    fn untraced_scenario(&self, seed: u64) -> Option<Scenario> {
-        let mut tree = self.tree(seed);
-        tree.set("trace", RonValue::Leaf("Off".to_owned()));
-        self.loader.read(&tree)
-    }
-
-    fn tree(&self, seed: u64) -> RonValue {
-        let mut tree = self.scenario.tree.clone();
+    /// Returns a copy of the base scenario with another seed.
+    fn seeded(&self, seed: u64) -> Option<Scenario> {
+        let mut tree = self.scenario.tree();
         tree.set("seed", RonValue::Leaf(seed.to_string()));
-        if let Some(chaos) = self.chaos {
-            chaos.inject(self.scenario, &mut tree, seed);
-        }
-        tree
+        self.loader.read(&tree)
     }
 }
 
 impl Trial {
-    /// Summarizes a run. The first `base_faults` faults of the run come from the base scenario.
-    fn from_run(seed: u64, base_faults: usize, run: &Run, results: &[&AssertionResult]) -> Trial {
-        let is_goal =
-            |result: &&&AssertionResult| result.kind == "sometimes" || result.expects_violation;
+    /// Summarizes a run. `base_faults` are the faults that come from the base scenario.
+    fn from_run(
+        seed: u64,
+        base_faults: &[FaultReport],
+        run: &Run,
+        results: &[&AssertionResult],
+    ) -> Trial {
+        let is_goal = |result: &&&AssertionResult| {
+            result.class == AssertionClass::Sometimes || result.expects_violation
+        };
         let goals = results.iter().filter(is_goal);
         let violations = run
             .assertions
             .iter()
             .filter_map(|result| result.violating_event());
-        let scenario_faults = run.faults.iter();
-        let scenario_faults = scenario_faults.filter(|fault| fault.id.starts_with("faults["));
-        let unfired = scenario_faults
-            .take(base_faults)
-            .filter(|fault| fault.is_vacuous());
+        let unfired = base_faults.iter().filter(|fault| fault.is_vacuous());
         Trial {
             seed,
             fingerprint: run.fingerprint,

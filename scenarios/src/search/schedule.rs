@@ -7,9 +7,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use engine::sim::MessageScript;
-use engine::trace::{Trace, TraceEventKind};
+use engine::trace::{Trace, TraceEventKind, ValueInfo};
 use kernel::id::NodeId;
-use kernel::protocol::TICK;
 use kernel::time::SimDuration;
 
 use crate::format::{MessageSelector, ScriptedDelivery, ScriptedTimer};
@@ -117,7 +116,7 @@ impl RunSchedule {
                     Some(Err(sent_in_step)) => step = *sent_in_step,
                     None => step = None,
                 },
-                TraceEventKind::Timer(text) if trace.string(text) == TICK => step = None,
+                TraceEventKind::Timer(text) if trace.value(text) == ValueInfo::Tick => step = None,
                 TraceEventKind::Timer(text) => {
                     let name = trace.string(text);
                     let kind = MessageScript::kind(name);

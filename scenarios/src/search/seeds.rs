@@ -13,6 +13,13 @@ pub struct SearchSeeds {
     pub shard: Shard,
 }
 
+/// The seeds 1 to 1,000.
+impl Default for SearchSeeds {
+    fn default() -> SearchSeeds {
+        SearchSeeds::unsharded(1, 1_000)
+    }
+}
+
 impl SearchSeeds {
     /// Returns the unsharded range from `first` to `last`, inclusive.
     #[must_use]

@@ -23,18 +23,6 @@ impl Scenario {
         self.eligible_settings().map(|it| it.name).collect()
     }
 
-    /// Returns the settings that this scenario sets but `base` leaves unset, formatted as arguments of `--set`.
-    #[must_use]
-    pub fn sampled_settings(&self, base: &Scenario) -> Vec<String> {
-        let mut tree = self.tree.clone();
-        let assignment = |setting: &FreeSetting| {
-            let value = parent(&mut tree, setting)?.field_mut(setting.name)?;
-            let path: Vec<&str> = parent_fields(setting).chain([setting.name]).collect();
-            (!value.is_default()).then(|| format!("{}={}", path.join("."), value.to_line()))
-        };
-        base.free_settings.iter().filter_map(assignment).collect()
-    }
-
     fn eligible_settings(&self) -> impl Iterator<Item = &FreeSetting> {
         let settings = self.free_settings.iter();
         settings.filter(|setting| self.allows_variation(&setting.variation))
@@ -61,9 +49,9 @@ pub(super) fn sample(
     combination: u64,
 ) -> Option<Scenario> {
     let mut rng = FaultRng::new(combination, STREAM);
-    let mut varied = loader.read(&base.tree)?;
+    let mut varied = loader.read(&base.tree())?;
     let mut apply = |change: &dyn Fn(&mut RonValue) -> Option<()>| {
-        let mut tree = varied.tree.clone();
+        let mut tree = varied.tree();
         if let Some(changed) = change(&mut tree).and_then(|()| loader.read(&tree)) {
             varied = changed;
         }
@@ -96,11 +84,11 @@ pub(super) fn reset_unneeded(
 ) -> Scenario {
     // Go in reverse order, because a later setting may require an earlier one.
     for setting in base.free_settings.iter().rev() {
-        let mut tree = varied.tree.clone();
+        let mut tree = varied.tree();
         if let Some(RonValue::Struct(_, fields)) = parent(&mut tree, setting) {
             fields.retain(|(name, value)| *name != setting.name || value.is_default());
         }
-        if tree != varied.tree
+        if tree != varied.tree()
             && let Some(simpler) = loader.read(&tree).filter(&still_fails)
         {
             varied = simpler;

@@ -76,14 +76,26 @@ impl MinimizedScenario {
     /// made relative to that directory.
     #[must_use]
     pub fn text_in(&self, directory: &Path) -> String {
-        let tree = self.tree.map_file_names(&|file| file.path_from(directory));
-        let failure = self.failure.clone();
+        self.with_tree(self.tree.map_file_names(&|file| file.path_from(directory)))
+            .text()
+    }
+
+    /// Returns a copy that records its changes to `base`, for [`ScenarioLoader::rerun_saved_failure`].
+    #[must_use]
+    pub fn relative_to(&self, loader: ScenarioLoader<'_>, base: &Scenario) -> MinimizedScenario {
+        let mut tree = self.tree.clone();
+        if let Some(scenario) = loader.read(&tree) {
+            tree.set("replaces", scenario.changes_from(base));
+        }
+        self.with_tree(tree)
+    }
+
+    fn with_tree(&self, tree: RonValue) -> MinimizedScenario {
         MinimizedScenario {
-            failure,
+            failure: self.failure.clone(),
             tree,
             ..*self
         }
-        .text()
     }
 }
 
@@ -143,7 +155,7 @@ pub fn shrink(
         is_stopped: false,
         progress,
     };
-    let mut tree = scenario.tree.clone();
+    let mut tree = scenario.tree();
     tree.set("trace", RonValue::Leaf("Off".to_owned()));
     tree.set(
         "measure",
@@ -292,7 +304,10 @@ impl Shrinker<'_> {
     /// Returns the scenario with one node removed, if the failure persists.
     fn without_one_node(&mut self, tree: &RonValue) -> Option<RonValue> {
         // A metric depends on the number of nodes.
-        let scenario = self.loader.read(tree).filter(|_| !self.failure.is_metric)?;
+        let scenario = self
+            .loader
+            .read(tree)
+            .filter(|_| !self.failure.is_metric())?;
         // Try only the nodes with the highest IDs. If none of them can be removed, the others rarely can.
         let mut all = (0..scenario.nodes).rev().take(NODES_MAX);
         all.find_map(|node| {
@@ -352,7 +367,7 @@ impl Shrinker<'_> {
         let scenario = self.loader.read(tree)?;
         let run = self.run(&scenario, false)?;
         let is_match = Failure::from_run(&run).contains(self.failure);
-        (is_match && self.constraints.allow(&scenario, &run)).then_some(scenario.tree)
+        (is_match && self.constraints.allow(&scenario, &run)).then(|| scenario.tree())
     }
 
     pub(super) fn run(&mut self, scenario: &Scenario, record: bool) -> Option<Run> {
@@ -386,7 +401,7 @@ impl Shrinker<'_> {
     /// time to end.
     fn halve_stop_time(&mut self, tree: &RonValue) -> Option<RonValue> {
         let scenario = self.loader.read(tree)?;
-        if !self.failure.is_liveness || !scenario.faults.is_empty() {
+        if !self.failure.is_liveness() || !scenario.faults.is_empty() {
             return None;
         }
         let run = self.run(&scenario, false)?;

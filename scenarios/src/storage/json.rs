@@ -143,6 +143,8 @@ fn assertion_to_json(sources: &Sources, result: &AssertionResult) -> Value {
         json!({
             "message": violation.message,
             "conflicts_with_event": violation.conflicts_with.map(|earlier| earlier.event),
+            "kind": violation.kind.0,
+            "violating_event": result.violating_event().map(|it| it.event),
             "since_event": violation.since.event,
             "since_ns": violation.since.at.as_nanos(),
             "nodes": violation.nodes.iter().map(|node| node.0).collect::<Vec<_>>(),
@@ -151,7 +153,7 @@ fn assertion_to_json(sources: &Sources, result: &AssertionResult) -> Value {
     });
     json!({
         "expect": result.text,
-        "kind": result.kind,
+        "kind": result.class,
         "name": result.subject,
         "number": result.label,
         "definition": result.definition,

@@ -398,7 +398,7 @@ impl Plan {
                     self.description.add_theory(theory);
                 }
                 self.theory.push(columns);
-                let mut substituted = scenario.tree.clone();
+                let mut substituted = scenario.tree();
                 substituted.set("params", RonValue::Map(Vec::new()));
                 inputs[point].write_bytes(substituted.to_line().as_bytes());
                 let mut identity = StableHasher::default();

@@ -11,7 +11,7 @@ use serde_json::value::RawValue;
 use super::columns::{Column, LINK_OVERHEAD, asserted_columns};
 use super::packed_strings::PackedStrings;
 use super::plan::PlannedRun;
-use crate::format::{MetricUnit, Scenario};
+use crate::format::{AssertionClass, MetricUnit, Scenario};
 use crate::metrics::{GAUGE_STATISTICS, MetricValue, gauge_statistic, statistics};
 use crate::run::{AssertionResult, AssertionStatus, Run, Verdict};
 use crate::storage::json;
@@ -422,14 +422,15 @@ impl UnmetAssertions {
             .iter()
             .filter(|result| !result.is_as_expected())
         {
-            let (names, name) = match (deferrable_goal(result), result.kind) {
+            let (names, name) = match (deferrable_goal(result), result.class) {
                 (Some(goal), _) => (&mut all.unreached, goal),
                 (None, kind) => {
                     let names = match result.is_violation() {
                         true => &mut all.violated,
                         false => &mut all.inconclusive,
                     };
-                    let is_property = matches!(kind, "always" | "eventually");
+                    let is_property =
+                        matches!(kind, AssertionClass::Always | AssertionClass::Eventually);
                     let name = match is_property {
                         true => &result.subject,
                         false => &result.text,
@@ -460,7 +461,9 @@ fn verdict(run: &Run, only_goals_unreached: bool) -> Verdict {
 fn deferrable_goal(result: &AssertionResult) -> Option<String> {
     let subject = &result.subject;
     match result.status {
-        AssertionStatus::NotExercised if result.kind == "sometimes" && !result.waived => {
+        AssertionStatus::NotExercised
+            if result.class == AssertionClass::Sometimes && !result.waived =>
+        {
             Some(subject.clone())
         }
         AssertionStatus::Held if result.expects_violation => {

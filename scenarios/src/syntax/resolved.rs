@@ -134,6 +134,41 @@ impl RonValue {
         brief.to_line()
     }
 
+    /// Returns the value, whether or not it is a default.
+    pub(crate) fn resolved(&self) -> &RonValue {
+        match self {
+            RonValue::Default(value) => value.resolved(),
+            value => value,
+        }
+    }
+
+    /// Returns the items or field values.
+    pub(crate) fn children(&self) -> impl Iterator<Item = &RonValue> {
+        self.parts()
+            .into_iter()
+            .flat_map(|(.., parts)| parts)
+            .map(|(_, it)| it)
+    }
+
+    /// Returns the contents of a string literal.
+    pub(crate) fn as_string(&self) -> Option<String> {
+        match self.resolved() {
+            RonValue::Leaf(literal) => ron::from_str(literal).ok(),
+            _ => None,
+        }
+    }
+
+    /// Returns the field `name` of a struct.
+    pub(crate) fn field(&self, name: &str) -> Option<&RonValue> {
+        let RonValue::Struct(_, fields) = self.resolved() else {
+            return None;
+        };
+        fields
+            .iter()
+            .find(|(key, _)| *key == name)
+            .map(|(_, it)| it)
+    }
+
     /// Returns the field `name`, even if it has its default value.
     pub(crate) fn field_mut(&mut self, name: &str) -> Option<&mut RonValue> {
         let RonValue::Struct(_, fields) = self.expand_default() else {
@@ -149,6 +184,13 @@ impl RonValue {
             *self = std::mem::replace(&mut **value, RonValue::List(Vec::new()));
         }
         self
+    }
+
+    /// Removes a field of a struct, if it exists.
+    pub(crate) fn remove(&mut self, name: &str) {
+        if let RonValue::Struct(_, fields) = self.expand_default() {
+            fields.retain(|(key, _)| *key != name);
+        }
     }
 
     /// Sets a field, adding it if necessary.

@@ -83,6 +83,13 @@ where
         }
     }
 
+    fn is_tick(timer: Self::Timer) -> bool {
+        match timer {
+            Either::Left(timer) => A::is_tick(timer),
+            Either::Right(timer) => B::is_tick(timer),
+        }
+    }
+
     fn leave(&mut self, fx: &mut impl Effects<Self>) {
         self.left.leave(&mut fx.map_effects(Self::wrap_left));
         self.right.leave(&mut fx.map_effects(Self::wrap_right));

@@ -24,6 +24,7 @@
 //! ```
 
 use core::fmt;
+use core::mem::replace;
 
 use serde::Serialize;
 use serde::ser::{self, SerializeTuple, Serializer};
@@ -93,13 +94,29 @@ pub struct Digest {
 /// Panics if the value's `Serialize` implementation fails.
 #[must_use]
 pub fn digest<T: Serialize + ?Sized>(value: &T) -> Digest {
-    let CanonicalEncoder {
-        words, size, kind, ..
-    } = encode(value, StableHasher::default());
-    Digest {
-        hash: words.finish(),
-        size,
-        kind: kind.unwrap_or_default(),
+    encode(value, StableHasher::default(), None).into_digest()
+}
+
+/// Like [`digest`], but the hash of a link frame covers only the messages in it, and not its sequence number or other
+/// headers.
+///
+/// # Panics
+/// Panics if the value's `Serialize` implementation fails.
+#[must_use]
+pub fn payload_digest<T: Serialize + ?Sized>(value: &T) -> Digest {
+    let empty = StableHasher::default();
+    encode(value, empty, Some(empty)).into_digest()
+}
+
+impl CanonicalEncoder<StableHasher> {
+    #[inline]
+    fn into_digest(self) -> Digest {
+        let payload = self.payload.filter(|it| *it != StableHasher::default());
+        Digest {
+            hash: payload.unwrap_or(self.words).finish(),
+            size: self.size,
+            kind: self.kind.unwrap_or_default(),
+        }
     }
 }
 
@@ -122,7 +139,7 @@ impl Encoding {
     pub fn new<T: Serialize + ?Sized>(value: &T) -> Encoding {
         let CanonicalEncoder {
             words, size, kind, ..
-        } = encode(value, Vec::with_capacity(8));
+        } = encode(value, Vec::with_capacity(8), None);
         Encoding { words, size, kind }
     }
 
@@ -213,12 +230,17 @@ impl<T: Serialize> Serialize for Unprefixed<'_, T> {
     }
 }
 
-fn encode<T: Serialize + ?Sized, W: WordSink>(value: &T, words: W) -> CanonicalEncoder<W> {
+fn encode<T: Serialize + ?Sized, W: WordSink>(
+    value: &T,
+    words: W,
+    payload: Option<W>,
+) -> CanonicalEncoder<W> {
     let mut encoder = CanonicalEncoder {
         words,
         size: 0,
         kind: None,
         accepts_cached: false,
+        payload,
     };
     let Ok(()) = value.serialize(&mut encoder);
     encoder
@@ -258,6 +280,8 @@ struct CanonicalEncoder<W> {
     kind: Option<&'static str>,
     /// Whether the next value may be a cached [`Encoding`].
     accepts_cached: bool,
+    /// If set, receives the words of the messages inside link frames, instead of `words`.
+    payload: Option<W>,
 }
 
 /// The serde name of `Either`. An `Either` only routes a message, so it does not affect the message kind.
@@ -266,6 +290,27 @@ pub(super) const TRANSPARENT_TYPE: &str = "Either";
 pub(super) const MESSAGE_FIELD: &str = "msg";
 
 impl<W: WordSink> CanonicalEncoder<W> {
+    /// Handles the name of a newtype. If its contents go to `payload`, returns the words of the enclosing frame.
+    #[inline]
+    fn enter_newtype(&mut self, name: &'static str) -> Option<W> {
+        match name {
+            CACHED_MARKER => {
+                self.accepts_cached = true;
+                return Some(replace(&mut self.words, self.payload.take()?));
+            }
+            UNCACHED_MARKER => self.accepts_cached = false,
+            _ => self.record_kind(name, name),
+        }
+        None
+    }
+
+    #[inline]
+    fn leave_newtype(&mut self, frame: Option<W>) {
+        if let Some(frame) = frame {
+            self.payload = Some(replace(&mut self.words, frame));
+        }
+    }
+
     /// Records `name` as the message kind, unless a kind is already known or the type is an `Either`.
     #[inline]
     fn record_kind(&mut self, type_name: &'static str, name: &'static str) {
@@ -414,12 +459,10 @@ impl<'a, W: WordSink> Serializer for &'a mut CanonicalEncoder<W> {
         name: &'static str,
         value: &T,
     ) -> Result<(), EncodeError> {
-        match name {
-            CACHED_MARKER => self.accepts_cached = true,
-            UNCACHED_MARKER => self.accepts_cached = false,
-            _ => self.record_kind(name, name),
-        }
-        value.serialize(self)
+        let frame = self.enter_newtype(name);
+        let Ok(()) = value.serialize(&mut *self);
+        self.leave_newtype(frame);
+        Ok(())
     }
 
     fn serialize_newtype_variant<T: Serialize + ?Sized>(

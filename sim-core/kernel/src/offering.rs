@@ -37,6 +37,10 @@ where
         }
     }
 
+    fn is_tick(timer: Self::Timer) -> bool {
+        L::is_tick(timer)
+    }
+
     fn leave(&mut self, fx: &mut impl Effects<Self>) {
         self.0.leave(&mut fx.map_effects(Self::wrap));
     }

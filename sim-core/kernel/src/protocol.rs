@@ -107,6 +107,14 @@ pub trait Protocol: Clone + Eq + Hash + Debug + 'static {
         let _ = fx;
     }
 
+    /// Returns whether a timer is a tick, which drives the protocol's logical clock at a fixed period.
+    ///
+    /// A tick is not a scheduling decision, so it fires on time even if a scenario scripts the other timers, and
+    /// minimized scenarios do not list it.
+    fn is_tick(_timer: Self::Timer) -> bool {
+        false
+    }
+
     /// Returns the invariants over this layer's state. See [`invariant`](super::invariant).
     #[must_use]
     fn invariants() -> Vec<Invariant> {
@@ -138,12 +146,6 @@ pub trait Protocol: Clone + Eq + Hash + Debug + 'static {
         Offering(self, core::marker::PhantomData)
     }
 }
-
-/// The name, in traces, of a timer that drives a protocol's logical clock at a fixed period.
-///
-/// A tick is not a scheduling decision, so it fires on time even if a scenario scripts the other timers, and minimized
-/// scenarios do not list it.
-pub const TICK: &str = "tick";
 
 /// A small value that identifies a timer. Traces show its `Display` output.
 #[diagnostic::on_unimplemented(

@@ -78,6 +78,13 @@ where
         }
     }
 
+    fn is_tick(timer: Self::Timer) -> bool {
+        match timer {
+            Either::Left(timer) => A::is_tick(timer),
+            Either::Right(timer) => B::is_tick(timer),
+        }
+    }
+
     fn leave(&mut self, fx: &mut impl Effects<Self>) {
         match self {
             Either::Left(left) => left.leave(&mut fx.map_effects(Self::wrap_left)),

@@ -102,6 +102,13 @@ where
         }
     }
 
+    fn is_tick(timer: Self::Timer) -> bool {
+        match timer {
+            Either::Left(timer) => U::is_tick(timer),
+            Either::Right(timer) => L::is_tick(timer),
+        }
+    }
+
     /// Calls the upper layer first, because the upper layer's final messages must pass through the lower layer.
     /// Discards any indications from the lower layer.
     fn leave(&mut self, fx: &mut impl Effects<Self>) {

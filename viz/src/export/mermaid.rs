@@ -145,6 +145,7 @@ mod tests {
             kind,
         };
         let trace = Trace {
+            values: Vec::new(),
             events: (1..).zip(events).map(event).collect(),
             strings: vec!["<b>;".into()],
             faults: vec!["faults[0]: partition".into()],

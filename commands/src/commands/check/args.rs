@@ -11,7 +11,7 @@ use crate::args::{OverrideArgs, parse_duration, parse_integer, parse_positive};
 use crate::output::ci::CiArgs;
 
 /// Arguments of `stormglass check`.
-#[derive(Clone, Debug, Args)]
+#[derive(Clone, Debug, Default, Args)]
 pub struct CheckArgs {
     /// Scenario files or directories
     #[arg(required_unless_present = "shrink", value_name = "PATH")]
@@ -31,7 +31,7 @@ pub struct CheckArgs {
     #[arg(long = "for", value_name = "TIME", value_parser = parse_duration, conflicts_with = "seeds")]
     pub long: Option<SimDuration>,
     /// Exit with code 3 if more than this percentage of the runs are inconclusive
-    #[arg(long, value_name = "PERCENT", default_value = "25", value_parser = clap::value_parser!(u64).range(0..=100))]
+    #[arg(long, value_name = "PERCENT", default_value_t = CheckArgs::MAX_INCONCLUSIVE, value_parser = clap::value_parser!(u64).range(0..=100))]
     pub max_inconclusive: u64,
     /// Stop each search at the first failure
     #[arg(long = "fail-fast")]
@@ -85,6 +85,9 @@ pub struct CheckArgs {
 }
 
 impl CheckArgs {
+    /// The default of `--max-inconclusive`.
+    pub const MAX_INCONCLUSIVE: u64 = 25;
+
     /// Returns the fault injection settings, if any. The command line overrides the file.
     pub(super) fn chaos_settings(&self, scenario: &Scenario) -> Option<ChaosSettings> {
         let file_settings = scenario.chaos();
@@ -114,7 +117,7 @@ impl CheckArgs {
 
 /// The fault families that `--chaos` selects.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct FaultFamilies(pub(super) Vec<FaultFamily>);
+pub struct FaultFamilies(pub Vec<FaultFamily>);
 
 fn parse_fault_families(text: &str) -> Result<FaultFamilies, String> {
     if text == "all" {

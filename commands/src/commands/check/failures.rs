@@ -3,11 +3,13 @@
 use std::path::Path;
 
 use scenarios::format::AssertionKind;
-use scenarios::search::{MinimizedScenario, Search};
+use scenarios::search::{
+    Failure, FailureGroup, MinimizedScenario, Occurrences, Search, SearchReport,
+};
 
 use super::ScenarioCheck;
 use super::budget::Budget;
-use super::stats::{FailureGroup, SearchStats, group_failures};
+use super::report::frequency;
 use crate::exit::Exit;
 use crate::interrupt;
 use crate::output::ci::Location;
@@ -23,12 +25,17 @@ impl ScenarioCheck<'_> {
     pub(super) fn report_failures(
         &self,
         search: &Search<'_>,
-        stats: SearchStats,
+        stats: &SearchReport,
         dir: &Path,
         result: &mut ScenarioResult,
     ) -> Exit {
         let (out, mut exit) = (self.out, Exit::Violated);
-        let mut groups = group_failures(stats.failures);
+        let mut groups = stats.failure_groups();
+        let base = &self.planned_run.scenario;
+        let related = groups.iter().flat_map(|it| &it.related_failures);
+        result.related_failures = related
+            .map(|(it, runs)| self.found_failure(it, runs, None))
+            .collect();
         let all = groups.len().min(MAX_FAILURES);
         let omitted = groups.split_off(all);
         let groups = (1..=all).zip(groups);
@@ -40,22 +47,24 @@ impl ScenarioCheck<'_> {
                 .as_ref()
                 .map_or(u64::MAX, |minimized| minimized.deliveries)
         });
-        for (index, (shrunk, mut group)) in (1..).zip(groups) {
+        for (index, (shrunk, group)) in (1..).zip(groups) {
             let Some(shrunk) = shrunk else {
                 let (reported, reproduce) = (
-                    group.occurrences.summary(stats.runs),
-                    self.reproduce_line(group.occurrences.first_run()),
+                    frequency(&group.occurrences, stats.runs),
+                    self.reproduce_line(group.occurrences.first_run),
                 );
                 out.print(format_args!(
                     "\n{reported}: {}\n{reproduce}",
                     group.failure.property
                 ));
-                self.report_related_failures(&group, stats.runs);
-                result.failures.push(self.found_failure(&group, None));
+                self.report_related_failures(&group, &group.failure, stats.runs);
+                result
+                    .failures
+                    .push(self.found_failure(&group.failure, &group.occurrences, None));
                 continue;
             };
-            group.set_main_failure(&shrunk.failure);
-            let reported = group.occurrences.summary(stats.runs);
+
+            let reported = frequency(&group.occurrences, stats.runs);
             let label = match shrunk.is_minimal {
                 true => "minimized",
                 false => "partly minimized",
@@ -67,34 +76,44 @@ impl ScenarioCheck<'_> {
             };
             let (run_exit, file) = match self.args.expects_failure {
                 true => (print_and_run(out, self.loader, &shrunk), None),
-                false => match save_and_run(out, self.loader, dir, &shrunk, &args) {
+                false => match save_and_run(out, self.loader, dir, Some(base), &shrunk, &args) {
                     Ok((exit, file)) => (exit, Some(file)),
                     Err(error) => (out.report(error), None),
                 },
             };
             exit = exit.worst(run_exit);
-            self.report_related_failures(&group, stats.runs);
+            self.report_related_failures(&group, &shrunk.failure, stats.runs);
             let minimized = Minimized {
                 file,
                 messages: shrunk.deliveries,
                 is_minimal: shrunk.is_minimal,
-                scenario: shrunk.text(),
+                failure: shrunk.failure.clone(),
+                scenario: shrunk.relative_to(self.loader, base).text(),
             };
-            result
-                .failures
-                .push(self.found_failure(&group, Some(minimized)));
+            result.failures.push(self.found_failure(
+                &group.failure,
+                &group.occurrences,
+                Some(minimized),
+            ));
         }
         if !omitted.is_empty() {
             out.print(format_args!("\n{} more distinct failures\n", omitted.len()));
         }
-        result
-            .failures
-            .extend(omitted.iter().map(|group| self.found_failure(group, None)));
+        result.failures.extend(
+            omitted
+                .iter()
+                .map(|group| self.found_failure(&group.failure, &group.occurrences, None)),
+        );
         exit
     }
 
-    fn found_failure(&self, group: &FailureGroup, minimized: Option<Minimized>) -> FoundFailure {
-        let (name, first_run) = (&group.failure.property, group.occurrences.first_run());
+    fn found_failure(
+        &self,
+        failure: &Failure,
+        occurrences: &Occurrences,
+        minimized: Option<Minimized>,
+    ) -> FoundFailure {
+        let (name, first_run) = (&failure.property, occurrences.first_run);
         let mut assertions = self
             .planned_run
             .scenario
@@ -108,9 +127,9 @@ impl ScenarioCheck<'_> {
             _ => assertion.text == *name,
         });
         FoundFailure {
-            property: name.clone(),
+            failure: failure.clone(),
             location: assertion.and_then(|it| Location::of(self.loader.sources, it.span)),
-            runs: group.occurrences.runs.len(),
+            runs: occurrences.runs,
             first_run,
             reproduce: self.reproduce_command(first_run),
             minimized,
@@ -128,7 +147,7 @@ impl ScenarioCheck<'_> {
         if interrupt::is_requested() {
             return None;
         }
-        let candidates = group.shrink_candidates().into_iter();
+        let candidates = group.shrink_candidates();
         let scenarios = candidates.filter_map(|(run, failure)| {
             Some((
                 search.scenario_to_shrink(self.seed_of(run), failure)?,

@@ -4,9 +4,6 @@ use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use scenarios::format::{Overrides, Scenario, read};
-use scenarios::run::{RunOptions, run};
-
 use super::ScenarioCheck;
 use crate::error::Error;
 use crate::exit::Exit;
@@ -14,30 +11,6 @@ use crate::interrupt;
 use crate::saved::search::KnownFailure;
 
 impl ScenarioCheck<'_> {
-    /// Loads a saved failure with the scenario's current protocol settings, which may contain the fix. Keeps the saved
-    /// settings if the current settings are incompatible.
-    fn load_with_current_settings(&self, path: &str, text: String) -> Option<Scenario> {
-        let (mut sources, registry) = (self.loader.sources.clone(), self.loader.registry);
-        let file = sources.add(path, text);
-        let saved_scenario = read(&sources, file, &Overrides::default(), registry).scenario?;
-        let protocol = &self.planned_run.scenario.protocol_text;
-        let mut sets = vec![format!("protocol={protocol}")];
-        // Keep the settings that `--vary-settings` sampled, because the failure may not occur without them.
-        if saved_scenario.protocol_name == self.planned_run.scenario.protocol_name {
-            sets.extend(saved_scenario.sampled_settings(&self.planned_run.scenario));
-        }
-        let overrides = Overrides {
-            sets: sets
-                .into_iter()
-                .map(|set| sources.add("--set", set))
-                .collect(),
-            ..Overrides::default()
-        };
-        read(&sources, file, &overrides, registry)
-            .scenario
-            .or(Some(saved_scenario))
-    }
-
     /// Reruns each known failure in `dir` and prints its status.
     pub(super) fn rerun_known_failures(&self, dir: &Path) -> Vec<KnownFailure> {
         let unreadable = |path: &Path, error: io::Error| KnownFailure {
@@ -60,10 +33,10 @@ impl ScenarioCheck<'_> {
                 Err(error) => return unreadable(path, error),
             };
             let file = path.display().to_string();
-            let scenario = self.load_with_current_settings(&file, text);
-            let verdict = scenario.map_or(Exit::Usage, |scenario| {
-                run(&scenario, RunOptions::default()).verdict.into()
-            });
+            let verdict = self
+                .loader
+                .rerun_saved_failure(&self.planned_run.scenario, &file, text);
+            let verdict = verdict.map_or(Exit::Usage, Exit::from);
             let known = KnownFailure { file, verdict };
             self.out
                 .print(format_args!("known  {}   {}\n", known.file, known.status()));

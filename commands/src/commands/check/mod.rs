@@ -8,7 +8,6 @@ mod report;
 mod runs_to_failure;
 mod shard;
 mod shrink;
-mod stats;
 mod table;
 
 use std::collections::BTreeSet;
@@ -21,7 +20,7 @@ use std::time::{Duration, Instant};
 use scenarios::format::{ChaosSettings, TraceLevel};
 use scenarios::registry::Registry;
 use scenarios::run::{RunOptions, Verdict, run};
-use scenarios::search::{Chaos, FaultFamily, ScenarioLoader, Search, SearchSeeds};
+use scenarios::search::{Chaos, FaultFamily, ScenarioLoader, Search, SearchReport, SearchSeeds};
 use scenarios::sweep::Shard;
 
 use crate::args::{OverrideArgs, SEARCH_SEEDS, resolve_shard};
@@ -38,10 +37,9 @@ use crate::runner::minimize::failures_dir;
 use crate::runner::{RunnerArgs, run_all, run_without_saving};
 use crate::saved::search::{SCHEMA, ScenarioResult, SearchResults};
 
-pub use args::CheckArgs;
+pub use args::{CheckArgs, FaultFamilies};
 use budget::Budget;
 use shard::{save_shard, search_id};
-use stats::SearchStats;
 use table::format_summary_table;
 
 /// The distance between the seeds of the first runs of two consecutive values of `--seed`.
@@ -54,6 +52,11 @@ pub fn check(out: Console, registry: &Registry, args: &CheckArgs) -> Result<Exit
     if let Some(run) = &args.shrink {
         return shrink::shrink(out, registry, run, args);
     }
+    Ok(search(out, registry, args)?.verdict)
+}
+
+/// Runs the search for each scenario, prints the reports and returns the results.
+pub fn search(out: Console, registry: &Registry, args: &CheckArgs) -> Result<SearchResults, Error> {
     let (sources, planned) =
         plan_runs_in_ci(out, registry, &args.files, &args.overriding, &args.ci)?;
     if planned.is_empty() {
@@ -160,7 +163,7 @@ pub fn check(out: Console, registry: &Registry, args: &CheckArgs) -> Result<Exit
             "note: random faults rarely hit a specific order of events; event-triggered faults can, as in `{TRIGGER_EXAMPLE}`"
         ));
     }
-    Ok(worst_exit)
+    Ok(results)
 }
 
 /// The search for one scenario.
@@ -236,34 +239,19 @@ impl ScenarioCheck<'_> {
             return Ok(result.known_failures_exit().worst(Exit::Inconclusive));
         }
         let stats = self.run_search(&search);
-        (result.runs, result.inconclusive_runs) = (stats.runs, stats.inconclusive);
-        result.has_assertions = scenario
-            .expect
-            .iter()
-            .any(|assertion| search.checks(assertion));
-        let goals = search.goals().into_iter().map(str::to_owned);
-        result.unreached_goals = goals
-            .filter(|goal| !stats.reached_goals.contains(goal))
-            .collect();
-        let failed_runs: BTreeSet<u64> = stats
-            .failures
-            .values()
-            .flat_map(|found| found.runs.iter().copied())
-            .collect();
-        (result.first_failing_run, result.failed_runs) =
-            (failed_runs.first().copied(), failed_runs.len());
+        result.search = stats.clone();
         result.median_runs_to_failure =
-            self.median_runs_to_failure(&search, result.first_failing_run);
+            self.median_runs_to_failure(&search, stats.first_failing_run);
         out.print(self.summary(&stats));
         if let Some(median) = &result.median_runs_to_failure {
             out.print(format_args!(
                 "  runs until the first failure: {median} (median)\n"
             ));
         }
-        if stats.failures.is_empty() {
+        if stats.failed_runs == 0 {
             return Ok(self.report_no_failure(result));
         }
-        let exit = self.report_failures(&search, stats, &dir, result);
+        let exit = self.report_failures(&search, &stats, &dir, result);
         Ok(exit.worst(result.known_failures_exit()))
     }
 
@@ -337,7 +325,7 @@ impl ScenarioCheck<'_> {
         self.args.jobs.unwrap_or_else(cpu_count)
     }
 
-    fn run_search(&self, search: &Search<'_>) -> SearchStats {
+    fn run_search(&self, search: &Search<'_>) -> SearchReport {
         let (out, name) = (self.out, &self.planned_run.scenario.name);
         let runs = match self.args.long {
             Some(_) => SearchSeeds::unsharded(1, u64::MAX),
@@ -356,7 +344,7 @@ impl ScenarioCheck<'_> {
             }
         };
         progress.set_message(name);
-        let mut stats = SearchStats::default();
+        let mut stats = SearchReport::new(search);
         let mut reported = BTreeSet::new();
         let is_time_up = |has_failure| {
             self.budget
@@ -373,42 +361,27 @@ impl ScenarioCheck<'_> {
         let skipped = search.run(runs, self.jobs(), &should_continue, &mut |trial| {
             has_result.store(true, Ordering::Relaxed);
             let run = trial.seed - self.seed_of(0);
-            stats.runs += 1;
-            stats.inconclusive += u64::from(trial.inconclusive.is_some());
-            let inconclusive = trial.inconclusive.map(|reason| (run, reason));
-            stats.first_inconclusive = stats.first_inconclusive.take().or(inconclusive);
-            stats.marks.extend(trial.marks);
-            stats.reached_goals.extend(trial.reached_goals);
-            match &mut stats.unfired_faults {
-                Some(unfired) => unfired.retain(|fault| trial.unfired_faults.contains(fault)),
-                None => stats.unfired_faults = Some(trial.unfired_faults),
-            }
-            for (position, failure) in trial.failures.into_iter().enumerate() {
+            for failure in &trial.failures {
                 if reported.insert(failure.property.clone()) {
                     let property = &failure.property;
                     progress.suspend(|| {
                         out.note(format_args!("{name}: run {run} violates {property}"))
                     });
                 }
-                let found = stats.failures.entry(failure).or_default();
-                found.runs.push(run);
-                found.preceding_failures += position;
-                found.shortest_runs.push((trial.events_to_failure, run));
-                found.shortest_runs.sort();
-                found.shortest_runs.truncate(stats::MAX_SHRINK_CANDIDATES);
             }
+            stats.add(run, trial);
             progress.increment();
-            match !stats.failures.is_empty() && (self.args.first || is_time_up(true)) {
+            match stats.failed_runs > 0 && (self.args.first || is_time_up(true)) {
                 true => ControlFlow::Break(()),
                 false => should_continue(),
             }
         });
-        stats.skipped = skipped;
+        stats.skipped_runs = skipped;
         progress.finish();
         stats
     }
 }
 
-fn cpu_count() -> usize {
+pub fn cpu_count() -> usize {
     available_parallelism().map_or(1, usize::from)
 }

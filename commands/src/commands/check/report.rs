@@ -2,11 +2,10 @@
 
 use std::fmt::Write;
 
-use scenarios::search::{FaultFamily, Search};
+use scenarios::search::{Failure, FailureGroup, FaultFamily, Occurrences, Search, SearchReport};
 
 use super::ScenarioCheck;
 use super::args::FaultFamilies;
-use super::stats::{FailureGroup, SearchStats};
 use crate::exit::Exit;
 use crate::interrupt;
 use crate::output::console::Style;
@@ -17,14 +16,14 @@ use crate::shell::{program_name, shell_join};
 impl ScenarioCheck<'_> {
     /// Summarizes a search: the number of runs, the inconclusive runs, the marks that were never recorded and the
     /// faults that never fired.
-    pub(super) fn summary(&self, stats: &SearchStats) -> String {
+    pub(super) fn summary(&self, stats: &SearchReport) -> String {
         let name = self.out.style(Style::Bold, &self.planned_run.scenario.name);
         let faults = match self.chaos {
             Some(_) if self.args.vary_settings => " with random faults and settings",
             Some(_) => " with random faults",
             None => "",
         };
-        let (runs, inconclusive) = (stats.runs, stats.inconclusive);
+        let (runs, inconclusive) = (stats.runs, stats.inconclusive_runs);
         let percent = (100 * inconclusive).div_ceil(runs.max(1));
         let seed = self
             .args
@@ -35,11 +34,11 @@ impl ScenarioCheck<'_> {
         let mut text =
             format!("{name}{seed}   {runs} runs{faults}, {inconclusive} inconclusive ({percent}%)");
         // Writing to a String cannot fail.
-        if stats.skipped > 0 {
+        if stats.skipped_runs > 0 {
             let _ = write!(
                 text,
                 "; {} more were skipped because their faults conflict",
-                stats.skipped
+                stats.skipped_runs
             );
         }
         text.push('\n');
@@ -48,15 +47,12 @@ impl ScenarioCheck<'_> {
             let _ = writeln!(text, "  inconclusive in run {run}: {reason}");
             let _ = write!(text, "  {reproduce_line}");
         }
-        let unreached_marks = self.unreached_marks(stats);
+        let unreached_marks = &stats.unreached_marks;
         if !unreached_marks.is_empty() {
             let _ = writeln!(text, "  never reached: {}", unreached_marks.join(", "));
         }
-        if let Some(unfired) = stats
-            .unfired_faults
-            .as_deref()
-            .filter(|unfired| !unfired.is_empty())
-        {
+        let unfired = &stats.unfired_faults;
+        if !unfired.is_empty() {
             let _ = writeln!(text, "  never fired: {}", unfired.join(", "));
         }
         text
@@ -127,10 +123,10 @@ impl ScenarioCheck<'_> {
         exit
     }
 
-    /// Prints the failures that occurred only together with the group's main failure.
-    pub(super) fn report_related_failures(&self, group: &FailureGroup, runs: u64) {
-        for (failure, occurrences) in &group.related_failures {
-            let (property, summary) = (&failure.property, occurrences.summary(runs));
+    /// Prints the failures of a group, except the one that was `shown`.
+    pub(super) fn report_related_failures(&self, group: &FailureGroup, shown: &Failure, runs: u64) {
+        for (failure, occurrences) in group.failures().filter(|(it, _)| *it != shown) {
+            let (property, summary) = (&failure.property, frequency(occurrences, runs));
             self.out.print(format_args!(
                 "also violated in these runs   {property}, {summary}\n"
             ));
@@ -140,7 +136,7 @@ impl ScenarioCheck<'_> {
     /// Returns the footer line with the command that reproduces a run of the search.
     pub(super) fn reproduce_line(&self, run: u64) -> String {
         if self.out.is_captured() {
-            return format!("reproduce  .options([\"--run={run}\"]), without `--seeds`\n");
+            return format!("reproduce  .only_run({run})\n");
         }
         format!("reproduce  {}\n", self.reproduce_command(run))
     }
@@ -188,14 +184,11 @@ impl ScenarioCheck<'_> {
         arguments.extend(["--run".to_owned(), run.to_string()]);
         format!("{program} check {}", shell_join(&arguments))
     }
+}
 
-    /// Returns the protocol's marks that no run recorded.
-    fn unreached_marks(&self, stats: &SearchStats) -> Vec<&'static str> {
-        let name = self.planned_run.scenario.protocol_name;
-        let mut entries = self.loader.registry.iter();
-        let entry = entries.find(|entry| entry.info.name == name);
-        let marks = entry.map_or(&[][..], |entry| entry.marks).iter();
-        let names = marks.map(|mark| mark.name);
-        names.filter(|name| !stats.marks.contains(name)).collect()
-    }
+/// Returns a phrase such as `in 3 of 100 runs (the first is run 5)`.
+pub(super) fn frequency(occurrences: &Occurrences, total: u64) -> String {
+    let (count, run) = (occurrences.runs, occurrences.first_run);
+    let first = if count == 1 { "it is" } else { "the first is" };
+    format!("in {count} of {total} runs ({first} run {run})")
 }

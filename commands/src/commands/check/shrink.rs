@@ -87,6 +87,7 @@ pub(super) fn shrink(
         out,
         loader,
         &dir,
+        None,
         &minimized,
         &RunnerArgs::with_runs_dir(runs),
     );

@@ -20,17 +20,16 @@ pub(super) fn format_summary_table(summaries: &[ScenarioResult]) -> String {
     table.set_header(header);
     for summary in summaries {
         let smallest = summary.failures.iter().find_map(|failure| {
-            Some((
-                failure.property.clone(),
-                failure.minimized.as_ref()?.messages,
-            ))
+            let minimized = failure.minimized.as_ref()?;
+            Some((minimized.failure.property.clone(), minimized.messages))
         });
         let (property, messages) = smallest.unzip();
         let mut row = vec![
             summary.name.clone(),
-            summary.runs.to_string(),
-            summary.failed_runs.to_string(),
+            summary.search.runs.to_string(),
+            summary.search.failed_runs.to_string(),
             summary
+                .search
                 .first_failing_run
                 .map_or("-".to_owned(), |run| run.to_string()),
             messages.map_or("-".to_owned(), |messages: u64| messages.to_string()),

@@ -7,6 +7,7 @@ use std::fs;
 use std::path::Path;
 
 use kernel::summary::pluralize;
+use scenarios::search::{Failure, FailureGroup, Occurrences, SearchReport};
 use scenarios::storage::run_directory::write_atomically;
 use scenarios::sweep::ShardError;
 use serde::Deserialize;
@@ -16,7 +17,7 @@ use crate::error::Error;
 use crate::exit::Exit;
 use crate::output::console::Console;
 use crate::runner::minimize::{failure_path, failures_dir};
-use crate::saved::search::{FoundFailure, SCHEMA, ScenarioResult, SearchResults};
+use crate::saved::search::{FoundFailure, Minimized, SCHEMA, ScenarioResult, SearchResults};
 
 /// Maximum number of missing shards that a message lists.
 const MAX_LISTED: usize = 20;
@@ -165,30 +166,32 @@ fn describe_missing(mut missing: impl Iterator<Item = u32>, shards: u32) -> Opti
 }
 
 fn merge_scenario(parts: &[&ScenarioResult], missing: Option<&str>) -> ScenarioResult {
+    let mut search = SearchReport::default();
+    parts.iter().for_each(|part| search.merge(&part.search));
+    let groups = search.failure_groups();
+    let related = groups.iter().flat_map(|it| &it.related_failures);
     let mut merged = ScenarioResult {
-        runs: parts
+        name: parts[0].name.clone(),
+        file: parts[0].file.clone(),
+        max_inconclusive: parts[0].max_inconclusive,
+        failures: groups
             .iter()
-            .fold(0, |sum, part| sum.saturating_add(part.runs)),
-        failed_runs: parts
-            .iter()
-            .fold(0, |sum, part| sum.saturating_add(part.failed_runs)),
-        inconclusive_runs: parts
-            .iter()
-            .fold(0, |sum, part| sum.saturating_add(part.inconclusive_runs)),
-        first_failing_run: parts.iter().filter_map(|part| part.first_failing_run).min(),
-        median_runs_to_failure: None,
-        known_failures: Vec::new(),
-        failures: group_failures(parts.iter().flat_map(|part| &part.failures)),
-        verdict: Exit::Success,
-        reason: None,
-        ..(*parts.iter().find(|part| part.runs > 0).unwrap_or(&parts[0])).clone()
+            .filter_map(|group| {
+                let found = found_failure(parts, &group.failure, &group.occurrences)?;
+                Some(FoundFailure {
+                    minimized: smallest_example(parts, group),
+                    ..found
+                })
+            })
+            .collect(),
+        related_failures: related
+            .filter_map(|(it, runs)| found_failure(parts, it, runs))
+            .collect(),
+        search,
+        ..ScenarioResult::default()
     };
+    merged.failures.sort_by(|a, b| a.failure.cmp(&b.failure));
     for part in parts {
-        if part.runs > 0 {
-            merged
-                .unreached_goals
-                .retain(|goal| part.unreached_goals.contains(goal));
-        }
         for known in &part.known_failures {
             if !merged.known_failures.contains(known) {
                 merged.known_failures.push(known.clone());
@@ -215,35 +218,44 @@ fn merge_scenario(parts: &[&ScenarioResult], missing: Option<&str>) -> ScenarioR
     merged
 }
 
-/// Combines the failures that have the same property and the same minimized scenario, apart from its seed and its
-/// comments. Sorts the result by property, then by size.
-fn group_failures<'a>(failures: impl Iterator<Item = &'a FoundFailure>) -> Vec<FoundFailure> {
-    let mut groups: BTreeMap<_, FoundFailure> = BTreeMap::new();
-    for failure in failures {
-        let lines = failure
-            .minimized
-            .iter()
-            .flat_map(|it| it.scenario.lines())
-            .map(str::trim);
-        let lines: Vec<&str> = lines
-            .filter(|line| !line.starts_with("//") && !line.starts_with("seed:"))
-            .collect();
-        let messages = failure
-            .minimized
-            .as_ref()
-            .map_or(u64::MAX, |it| it.messages);
-        groups
-            .entry((&failure.property, messages, lines))
-            .and_modify(|group| {
-                let runs = group.runs.saturating_add(failure.runs);
-                if failure.first_run < group.first_run {
-                    group.clone_from(failure);
-                }
-                group.runs = runs;
-            })
-            .or_insert_with(|| failure.clone());
-    }
-    groups.into_values().collect()
+/// Returns a failure as the shard with its first run reported it, but with the runs of all shards.
+fn found_failure(
+    parts: &[&ScenarioResult],
+    failure: &Failure,
+    occurrences: &Occurrences,
+) -> Option<FoundFailure> {
+    let all = parts
+        .iter()
+        .flat_map(|part| part.failures.iter().chain(&part.related_failures));
+    let first = all
+        .filter(|it| it.failure == *failure)
+        .min_by_key(|it| it.first_run)?;
+    Some(FoundFailure {
+        runs: occurrences.runs,
+        minimized: None,
+        ..first.clone()
+    })
+}
+
+/// Returns the smallest scenario that any shard has for the group. Prefers the failures that all of its runs had.
+fn smallest_example(parts: &[&ScenarioResult], group: &FailureGroup) -> Option<Minimized> {
+    let all = parts
+        .iter()
+        .flat_map(|part| &part.failures)
+        .flat_map(|it| &it.minimized);
+    let examples = all.filter_map(|it| {
+        Some((
+            it,
+            group
+                .failures()
+                .find(|(failure, _)| **failure == it.failure)?
+                .1
+                .runs,
+        ))
+    });
+    let (smallest, _) =
+        examples.min_by_key(|(it, runs)| (Reverse(*runs), it.messages, it.scenario.len()))?;
+    Some(smallest.clone())
 }
 
 /// Saves the minimized scenarios below `dir`, because the shards may have saved them on other machines.
@@ -255,7 +267,7 @@ fn save_failures(dir: &Path, result: &mut ScenarioResult) -> Result<(), Error> {
     );
     for failure in &mut result.failures {
         if let Some(minimized) = &mut failure.minimized {
-            let path = failure_path(&dir, &failure.property, &minimized.scenario);
+            let path = failure_path(&dir, &minimized.failure.property, &minimized.scenario);
             fs::create_dir_all(&dir).map_err(|error| Error::file(&dir, error))?;
             write_atomically(&path, minimized.scenario.as_bytes()).map_err(Error::io)?;
             minimized.file = Some(path.display().to_string());
@@ -265,21 +277,24 @@ fn save_failures(dir: &Path, result: &mut ScenarioResult) -> Result<(), Error> {
 }
 
 fn format_report(result: &ScenarioResult) -> String {
-    let ScenarioResult {
-        name,
+    let name = &result.name;
+    let SearchReport {
         runs,
         failed_runs,
         inconclusive_runs,
         ..
-    } = result;
+    } = &result.search;
     let mut text =
         format!("{name}   {runs} runs, {failed_runs} failed, {inconclusive_runs} inconclusive\n");
     // Writing to a String cannot fail.
     for known in result.remaining_failures() {
         let _ = writeln!(text, "  known  {}   {}", known.file, known.status());
     }
-    for failures in result.failures.chunk_by(|a, b| a.property == b.property) {
-        let _ = writeln!(text, "  ✘ {}", failures[0].property);
+    for failures in result
+        .failures
+        .chunk_by(|a, b| a.failure.property == b.failure.property)
+    {
+        let _ = writeln!(text, "  ✘ {}", failures[0].failure.property);
         for FoundFailure {
             runs,
             first_run,
@@ -288,7 +303,7 @@ fn format_report(result: &ScenarioResult) -> String {
             ..
         } in failures
         {
-            let runs = pluralize(*runs as u64, "run");
+            let runs = pluralize(*runs, "run");
             let _ = match minimized {
                 Some(it) => writeln!(
                     text,

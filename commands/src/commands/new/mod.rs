@@ -29,6 +29,9 @@ pub enum NewCommand {
     Protocol {
         /// Name of the crate and of its new directory, such as `token-ring`
         name: String,
+        /// Port that the protocol implements
+        #[arg(long, default_value = "multicast")]
+        port: protocol::PortTemplate,
         /// Path or Git URL of Stormglass [default: the checkout that contains the current directory or this program]
         #[arg(long, value_name = "PATH|GIT")]
         stormglass: Option<String>,
@@ -49,8 +52,10 @@ pub fn new(out: Console, registry: &Registry, command: &NewCommand) -> Result<Ex
             name.as_deref().unwrap_or_default(),
             protocol,
         ),
-        NewCommand::Protocol { name, stormglass } => {
-            protocol::create_protocol_crate(out, registry, name, stormglass.as_deref())
-        }
+        NewCommand::Protocol {
+            name,
+            port,
+            stormglass,
+        } => protocol::create_protocol_crate(out, registry, name, *port, stormglass.as_deref()),
     }
 }

@@ -18,29 +18,82 @@ macro_rules! template {
     };
 }
 
-/// The files of the crate. `Protocol0` and `crate0` are placeholders for the protocol name and the crate name.
-const FILES: [(&str, &str); 8] = [
+/// The protocol, the scenario and the snapshot in a directory of `commands/template/ports`.
+macro_rules! port_files {
+    ($port:literal) => {
+        &[
+            ("src/lib.rs", port_files!($port, "lib.rs")),
+            ("scenarios/crate0.ron", port_files!($port, "crate0.ron")),
+            (
+                "tests/snapshots/scenarios__crate0.snap",
+                port_files!($port, "scenarios__crate0.snap"),
+            ),
+        ]
+    };
+    ($port:literal, $file:literal) => {
+        include_str!(concat!("../../../template/ports/", $port, "/", $file))
+    };
+}
+
+/// The files of every crate. `Protocol0` and `crate0` are placeholders for the protocol name and the crate name.
+const COMMON_FILES: [(&str, &str); 4] = [
     (
         "Cargo.toml",
         include_str!("../../../template/manifest.toml"),
     ),
     (".gitignore", "/target\n/runs\n"),
-    template!("src/lib.rs"),
     template!("src/main.rs"),
-    template!("scenarios/crate0.ron"),
     template!("tests/scenarios.rs"),
-    template!("tests/snapshots/scenarios__crate0.snap"),
-    template!("tests/snapshots/scenarios__crate0.no-relay.snap"),
 ];
+
+/// A port for which there is a working example.
+#[derive(Clone, Copy, Debug, clap::ValueEnum)]
+pub enum PortTemplate {
+    /// Reliable multicast
+    Multicast,
+    /// A reliable point-to-point link
+    Link,
+    /// Uniform consensus
+    Consensus,
+    /// An atomic register
+    Register,
+}
+
+impl PortTemplate {
+    /// Returns the features of Stormglass that provide the port.
+    const fn features(self) -> &'static [&'static str] {
+        match self {
+            PortTemplate::Multicast => &["multicast"],
+            PortTemplate::Link => &[],
+            PortTemplate::Consensus => &["consensus"],
+            PortTemplate::Register => &["replication"],
+        }
+    }
+
+    const fn files(self) -> &'static [(&'static str, &'static str)] {
+        match self {
+            PortTemplate::Multicast => &[
+                template!("src/lib.rs"),
+                template!("scenarios/crate0.ron"),
+                template!("tests/snapshots/scenarios__crate0.snap"),
+                template!("tests/snapshots/scenarios__crate0.no-relay.snap"),
+            ],
+            PortTemplate::Consensus => port_files!("consensus"),
+            PortTemplate::Link => port_files!("link"),
+            PortTemplate::Register => port_files!("register"),
+        }
+    }
+}
 
 /// Writes the crate `name` into a new directory. `source` is the path or Git URL of Stormglass.
 pub fn create_protocol_crate(
     out: Console,
     registry: &Registry,
     name: &str,
+    port: PortTemplate,
     source: Option<&str>,
 ) -> Result<Exit, Error> {
-    let Some(names) = CrateNames::new(name) else {
+    let Some(names) = CrateNames::new(name, port) else {
         let message = format!(
             "`{name}` is not a valid crate name: use lowercase letters, digits and `-`, starting with a \
                 letter, such as `token-ring`"
@@ -71,7 +124,7 @@ pub fn create_protocol_crate(
         );
         return Err(Error::usage(message));
     };
-    names.write(&source)?;
+    names.write(port, &source)?;
     out.print(format_args!(
         "created  {name}/   (a protocol, a scenario, a test)\n\
                  run      cd {name} && cargo run -- run scenarios/{name}.ron\n\
@@ -202,7 +255,7 @@ struct CrateNames {
 }
 
 impl CrateNames {
-    fn new(name: &str) -> Option<CrateNames> {
+    fn new(name: &str, port: PortTemplate) -> Option<CrateNames> {
         let is_allowed = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-';
         let is_valid =
             name.starts_with(|c: char| c.is_ascii_lowercase()) && name.chars().all(is_allowed);
@@ -212,14 +265,16 @@ impl CrateNames {
         }
         let capitalize = |word: &str| word[..1].to_uppercase() + &word[1..];
         let protocol: String = name.split('-').map(capitalize).collect();
+        let suffix = format!("{port:?}");
+        let stem = Some(protocol.trim_end_matches(&suffix)).filter(|it| !it.is_empty());
         Some(CrateNames {
             package: name.to_owned(),
             library: name.replace('-', "_"),
-            protocol_type: protocol.trim_end_matches("Multicast").to_owned() + "Multicast",
+            protocol_type: stem.unwrap_or("My").to_owned() + &suffix,
         })
     }
 
-    fn write(&self, source: &DependencySource) -> Result<(), Error> {
+    fn write(&self, port: PortTemplate, source: &DependencySource) -> Result<(), Error> {
         let dir = Path::new(&self.package);
         if dir.exists() {
             return Err(already_exists(&self.package));
@@ -232,7 +287,12 @@ impl CrateNames {
                 .and_then(|()| fs::write(&path, text))
                 .map_err(|error| Error::file(&path, error))
         };
-        for (path, text) in FILES {
+        let dependency = format!(
+            "{{ {}, default-features = false, features = {:?} }}",
+            source.manifest_entry(),
+            port.features()
+        );
+        for (path, text) in COMMON_FILES.iter().chain(port.files()) {
             // The scenario and its snapshot are named after the package.
             let is_code = path.ends_with(".rs");
             let crate_name = if is_code {
@@ -242,7 +302,7 @@ impl CrateNames {
             };
             let text = text
                 .replace("\r\n", "\n")
-                .replace("{ source }", &format!("{{ {} }}", source.manifest_entry()))
+                .replace("{ source }", &dependency)
                 .replace("Protocol0", &self.protocol_type)
                 .replace("crate0", crate_name);
             write_file(dir.join(path.replace("crate0", &self.package)), &text)?;

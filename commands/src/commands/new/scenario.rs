@@ -10,8 +10,8 @@ use std::path::Path;
 use engine::sim::StopReason;
 use kernel::property::{PropertyKind, Quiescence};
 use scenarios::format::{
-    FieldDoc, LinkGuarantee, MessageComplexity, Overrides, RegistryEntry, Sources, Template,
-    TraceLevel, closest_match, read,
+    AssertionClass, FieldDoc, LinkGuarantee, MessageComplexity, Overrides, RegistryEntry, Sources,
+    Template, TraceLevel, closest_match, read,
 };
 use scenarios::library::LibraryFile;
 use scenarios::registry::Registry;
@@ -177,7 +177,7 @@ fn generate_scenario(registry: &Registry, entry: &RegistryEntry, name: &str) -> 
 
 /// Returns whether an assertion is specific to the protocol.
 fn is_protocol_property(result: &AssertionResult) -> bool {
-    result.kind != "metric" && result.subject != "quiescent"
+    result.class != AssertionClass::Metric && result.subject != "quiescent"
 }
 
 /// Returns one workload entry for each operation of the port.

@@ -1,13 +1,15 @@
 //! `stormglass run --seeds`: tries seeds in order until one fails.
 
 use std::collections::BTreeSet;
-use std::ops::RangeInclusive;
+use std::ops::{ControlFlow, RangeInclusive};
 use std::str::FromStr;
 
-use scenarios::format::{Sources, TraceLevel, check_range_notation, parse_range};
+use scenarios::format::{Sources, check_range_notation, parse_range};
 use scenarios::registry::Registry;
-use scenarios::run::{Run, RunOptions, Verdict, run};
+use scenarios::run::RunOptions;
+use scenarios::search::{ScenarioLoader, Search, SearchReport, SearchSeeds};
 
+use crate::commands::check::cpu_count;
 use crate::error::Error;
 use crate::exit::Exit;
 use crate::interrupt;
@@ -86,79 +88,94 @@ pub fn find_failing_seed(
 ) -> Result<SeedSearchResult, Error> {
     let total = seeds.count().saturating_mul(planned.len());
     let mut progress = Progress::new(total, out.is_quiet());
-    let mut completed = 0_usize;
     let mut exit = Exit::Success;
     for base in planned {
         let name = &base.scenario.name;
-        let (mut passed, mut inconclusive) = (0_usize, Vec::new());
-        let (mut fingerprints, mut last) = (BTreeSet::new(), None);
-        for seed in seeds.iter() {
-            progress.set_message(&format!("{name}   seed {seed}"));
-            let mut seeded_run = match base.with_seed(sources, registry, seed, last.take()) {
-                Ok(seeded_run) => seeded_run,
-                Err(diagnostics) => {
-                    progress.finish();
-                    for diagnostic in diagnostics {
-                        print_diagnostic(out, sources, &diagnostic);
-                    }
-                    return Err(Error::usage(format!(
-                        "{name} cannot be run with seed {seed}"
-                    )));
+        progress.set_message(name);
+        let loader = ScenarioLoader {
+            sources,
+            path: &base.file,
+            registry: registry.entries(),
+        };
+        let search = Search {
+            loader,
+            scenario: &base.scenario,
+            chaos: None,
+            requested: &[],
+        };
+        let mut report = SearchReport::new(&search);
+        let (mut passed, mut inconclusive, mut fingerprints) = (0, Vec::new(), BTreeSet::new());
+        // The search skips a seed for which the scenario is invalid, and that seed then stays next.
+        let mut remaining = seeds.iter().peekable();
+        // Programs that run in real time must not compete for the CPUs.
+        let jobs = if base.scenario.protocol.hosting.is_reproducible() {
+            cpu_count()
+        } else {
+            1
+        };
+        for range in &seeds.0 {
+            let range = SearchSeeds::unsharded(*range.start(), *range.end());
+            let skipped = search.run_with(options, range, jobs, &interrupt::poll, &mut |trial| {
+                if remaining.peek() != Some(&trial.seed) {
+                    return ControlFlow::Break(());
                 }
-            };
-            // Disable tracing while trying seeds. The caller repeats the failing run with its original trace level.
-            let level = std::mem::replace(&mut seeded_run.scenario.trace, TraceLevel::Off);
-            let Run {
-                verdict,
-                fingerprint,
-                ..
-            } = run(&seeded_run.scenario, options.clone());
-            if fingerprints.len() < 2 {
-                fingerprints.insert(fingerprint);
-            }
-            seeded_run.scenario.trace = level;
-            match verdict {
-                Verdict::Pass => passed += 1,
-                Verdict::Inconclusive => inconclusive.push(seed),
-                Verdict::Fail | Verdict::Nondeterministic | Verdict::Panicked => {
-                    progress.finish();
-                    let message = match passed + inconclusive.len() {
-                        0 => format!("the first seed, {seed}, failed"),
-                        _ => format!(
-                            "{} before seed {seed} failed",
-                            summary(passed, &inconclusive)
-                        ),
-                    };
-                    out.print(format_args!("{name}: {message}\n\n"));
-                    return Ok(SeedSearchResult::Found(Box::new(seeded_run)));
+                let (seed, is_decided) = (trial.seed, trial.inconclusive.is_none());
+                if fingerprints.len() < 2 {
+                    fingerprints.insert(trial.fingerprint);
                 }
-            }
-            last = Some(seeded_run.scenario);
-            completed += 1;
-            progress.increment();
-            if interrupt::is_requested() && completed < total {
-                progress.finish();
-                let message = format!("interrupted: {completed} of {total} runs were done");
-                return Err(Error::unlabeled(Exit::Interrupted, message));
+                report.add(seed, trial);
+                if report.failed_runs > 0 {
+                    return ControlFlow::Break(());
+                }
+                if is_decided {
+                    passed += 1;
+                } else {
+                    inconclusive.push(seed);
+                }
+                remaining.next();
+                progress.increment();
+                ControlFlow::Continue(())
+            });
+            if skipped + report.failed_runs > 0 {
+                break;
             }
         }
-        let (label, style) = match inconclusive.is_empty() {
-            true => ("PASS", Style::Success),
-            false => ("INCONCLUSIVE", Style::Warning),
-        };
-        if !inconclusive.is_empty() {
-            exit = Exit::Inconclusive;
+        let mut text = summary(passed, &inconclusive);
+        if let Some(seed) = remaining.next() {
+            progress.finish();
+            if report.failed_runs == 0 && interrupt::is_requested() {
+                return Err(Error::unlabeled(
+                    Exit::Interrupted,
+                    format!("interrupted: {name}: {text}"),
+                ));
+            }
+            let failed = base
+                .with_seed(sources, registry, seed)
+                .map_err(|diagnostics| {
+                    diagnostics
+                        .iter()
+                        .for_each(|it| print_diagnostic(out, sources, it));
+                    Error::usage(format!("{name} cannot be run with seed {seed}"))
+                })?;
+            out.print(match report.runs {
+                1 => format!("{name}: the first seed, {seed}, failed\n\n"),
+                _ => format!("{name}: {text} before seed {seed} failed\n\n"),
+            });
+            return Ok(SeedSearchResult::Found(Box::new(failed)));
         }
-        let (label, summary_text) = (out.style(style, label), summary(passed, &inconclusive));
-        let identical_note = match fingerprints.len() == 1 && seeds.count() > 1 {
-            true => ", but the runs are identical because nothing in them depends on the seed",
-            false => "",
-        };
-        progress.suspend(|| {
-            out.print(format_args!(
-                "{label}   {name}   {summary_text}{identical_note}\n"
-            ))
-        });
+        let mut label = out.style(Style::Success, "PASS");
+        if let Some(reason) = report.inconclusive_reason(0) {
+            (exit, label) = (
+                Exit::Inconclusive,
+                out.style(Style::Warning, "INCONCLUSIVE"),
+            );
+            if inconclusive.is_empty() {
+                text = format!("no seed failed, but {reason}");
+            }
+        } else if fingerprints.len() == 1 && report.runs > 1 {
+            text += ", but the runs are identical because nothing in them depends on the seed";
+        }
+        progress.suspend(|| out.print(format_args!("{label}   {name}   {text}\n")));
     }
     progress.finish();
     Ok(SeedSearchResult::Finished(exit))

@@ -119,6 +119,10 @@ where
         dispatch(&mut self.honest, event, interceptor);
     }
 
+    fn is_tick(timer: Self::Timer) -> bool {
+        P::is_tick(timer)
+    }
+
     fn leave(&mut self, fx: &mut impl Effects<Self>) {
         self.honest.leave(&mut Interceptor {
             attack: self.attack.as_deref_mut(),

@@ -7,7 +7,7 @@ use alloc::vec::Vec;
 use core::fmt::Display;
 
 use kernel::id::NodeId;
-use kernel::property::{CheckResult, Ignored, Moment, Violation};
+use kernel::property::{CheckResult, Description, Ignored, Moment, Violation};
 use kernel::summary::{pluralize, summary};
 
 use super::check::InitialConditions;
@@ -333,7 +333,10 @@ impl<S: SequentialSpec, K: CallKey> Object<S, K> {
             Some(allowed) => format!("but the earlier responses allow only {allowed}"),
         };
         let (node, request) = (key.client().0, summary(&operation.request));
-        let message = format!("node {node} received {received} for {key} {request}, {reason}");
+        let message = Description::about(
+            key,
+            format!("node {node} received {received} for {key} {request}, {reason}"),
+        );
         Violation::new(*last, &[key.client()], message)
     }
 

@@ -63,7 +63,7 @@ fn termination() -> impl Checker<ClockSync> {
         },
         |node, _, status| {
             let status = status.describe("set its clock", "did not set its clock");
-            format!("node {} {status}", node.0)
+            format!("node {} {status}", node.0).into()
         },
     )
 }

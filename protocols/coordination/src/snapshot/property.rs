@@ -119,7 +119,7 @@ fn termination(nodes: u32) -> impl Checker<Snapshot> {
         },
         |(snapshot, node), _, status| {
             let status = status.describe("completed", "did not complete");
-            format!("snapshot {snapshot} {status} at node {}", node.0)
+            format!("snapshot {snapshot} {status} at node {}", node.0).into()
         },
     )
 }

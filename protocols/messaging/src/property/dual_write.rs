@@ -3,7 +3,7 @@
 use alloc::format;
 
 use base::seen::SeenSet;
-use kernel::property::{Checker, Exempt, Observation, leads_to};
+use kernel::property::{Checker, Description, Exempt, Observation, leads_to};
 
 use crate::port::{MessageEvent, Messaging};
 use crate::{MessageId, ProducerId};
@@ -59,11 +59,17 @@ pub(super) fn dual_write(required: DualWritePart) -> impl Checker<Messaging> {
         move |id, _, status| match required {
             DualWritePart::Event => {
                 let status = status.describe("was processed", "was not processed");
-                format!("the change {id} was committed, and its event {status}")
+                Description::about(
+                    id,
+                    format!("the change {id} was committed, and its event {status}"),
+                )
             }
             DualWritePart::Change => {
                 let status = status.describe("was committed", "was not committed");
-                format!("{id} was processed, but its state change {status}")
+                Description::about(
+                    id,
+                    format!("{id} was processed, but its state change {status}"),
+                )
             }
         },
     )

@@ -2,7 +2,7 @@
 
 use alloc::format;
 
-use kernel::property::{Checker, Exempt, Observation, leads_to};
+use kernel::property::{Checker, Description, Exempt, Observation, leads_to};
 
 use crate::MessageId;
 use crate::port::{MessageEvent, Messaging};
@@ -26,7 +26,7 @@ pub(super) fn every_publish_answered() -> impl Checker<Messaging> {
         },
         |id, _, status| {
             let status = status.describe("was answered", "was not answered");
-            format!("{id} was published and {status}")
+            Description::about(id, format!("{id} was published and {status}"))
         },
     )
 }

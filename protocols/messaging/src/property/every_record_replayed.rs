@@ -5,7 +5,7 @@ use alloc::format;
 use alloc::vec::Vec;
 
 use base::seen::SeenSet;
-use kernel::property::{Checker, Exempt, Observation, leads_to};
+use kernel::property::{Checker, Description, Exempt, Observation, leads_to};
 
 use crate::port::{MessageEvent, Messaging};
 use crate::{MessageId, ProducerId};
@@ -53,7 +53,10 @@ pub(super) fn every_record_replayed() -> impl Checker<Messaging> {
         },
         |id, _, status| {
             let status = status.describe("was processed again", "was not processed again");
-            format!("{id} was still in the log at the replay and {status}")
+            Description::about(
+                id,
+                format!("{id} was still in the log at the replay and {status}"),
+            )
         },
     )
 }

@@ -3,8 +3,8 @@
 use alloc::format;
 
 use kernel::property::{
-    CheckResult, Exempt, FailurePattern, Moment, Obligations, Observation, Property, RunEnd,
-    Violation,
+    CheckResult, Description, Exempt, FailurePattern, Moment, Obligations, Observation, Property,
+    RunEnd, Violation,
 };
 
 use crate::MessageId;
@@ -54,7 +54,10 @@ impl Property<Messaging> for EveryReplyReceived {
         self.requested
             .finish(end, "request", held, |id, node, status| {
                 let status = status.describe("received the reply", "did not receive a reply");
-                format!("{id} was a request, and node {} {status}", node.node.0)
+                Description::about(
+                    id,
+                    format!("{id} was a request, and node {} {status}", node.node.0),
+                )
             })
     }
 }

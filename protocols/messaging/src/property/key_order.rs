@@ -6,7 +6,8 @@ use alloc::format;
 use base::seen::SeenSet;
 use kernel::id::NodeId;
 use kernel::property::{
-    CheckResult, FailurePattern, Ignored, Moment, Observation, Property, RunEnd, Violation,
+    CheckResult, Description, FailurePattern, Ignored, Moment, Observation, Property, RunEnd,
+    Violation,
 };
 use kernel::text::Text;
 
@@ -56,9 +57,12 @@ impl Property<Messaging> for KeyOrder {
         let (last, since) = last.or_insert((*id, Ignored(moment)));
         if *last > *id {
             let (node, last) = (*node, *last);
-            let description = format!(
-                "node {} processed {id} after {last}, a later message with the same producer and key",
-                node.0
+            let description = Description::about(
+                id,
+                format!(
+                    "node {} processed {id} after {last}, a later message with the same producer and key",
+                    node.0
+                ),
             );
             return Err(Violation {
                 conflicts_with: Some(since.0),

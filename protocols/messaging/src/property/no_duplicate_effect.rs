@@ -5,7 +5,9 @@ use alloc::format;
 use alloc::vec::Vec;
 
 use kernel::id::NodeId;
-use kernel::property::{CheckResult, Ignored, Moment, Observation, Property, RunEnd, Violation};
+use kernel::property::{
+    CheckResult, Description, Ignored, Moment, Observation, Property, RunEnd, Violation,
+};
 
 use super::repeat_tracker::RepeatTracker;
 use crate::port::{MessageEvent, Messaging};
@@ -89,9 +91,12 @@ impl Property<Messaging> for NoDuplicateEffect {
                 if times <= 1 + replays.count() {
                     return Ok(());
                 }
-                let description = format!(
-                    "node {} processed {id}, which had already been processed",
-                    node.0
+                let description = Description::about(
+                    id,
+                    format!(
+                        "node {} processed {id}, which had already been processed",
+                        node.0
+                    ),
                 );
                 Err(Violation {
                     conflicts_with: known.map(|(before, _)| before.0),

@@ -3,7 +3,7 @@
 use alloc::format;
 
 use base::seen::SeenSet;
-use kernel::property::{Checker, Observation, always};
+use kernel::property::{Checker, Description, Observation, always};
 
 use crate::port::{MessageEvent, Messaging};
 use crate::{MessageId, ProducerId};
@@ -34,9 +34,12 @@ pub(super) fn no_early_event() -> impl Checker<Messaging> {
                 cx.count();
                 if !committed.contains_from(origin(id), id.seq) {
                     let producer = id.producer.node;
-                    let description = format!(
-                        "node {} processed {id} before node {} had committed its state change",
-                        node.0, producer.0
+                    let description = Description::about(
+                        id,
+                        format!(
+                            "node {} processed {id} before node {} had committed its state change",
+                            node.0, producer.0
+                        ),
                     );
                     return cx.violation(&[node, producer], description);
                 }

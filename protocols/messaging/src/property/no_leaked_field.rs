@@ -2,7 +2,7 @@
 
 use alloc::format;
 
-use kernel::property::{Checker, Observation, always};
+use kernel::property::{Checker, Description, Observation, always};
 
 use crate::port::{MessageEvent, Messaging};
 
@@ -19,9 +19,12 @@ pub(super) fn no_leaked_field() -> impl Checker<Messaging> {
         {
             cx.count();
             if let Some(field) = forbidden_field {
-                let description = format!(
-                    "node {} received the field {field} in {id}, which it is not permitted to see",
-                    node.0
+                let description = Description::about(
+                    id,
+                    format!(
+                        "node {} received the field {field} in {id}, which it is not permitted to see",
+                        node.0
+                    ),
                 );
                 return cx.violation(&[node, id.producer.node], description);
             }

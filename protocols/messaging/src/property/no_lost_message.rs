@@ -6,8 +6,8 @@ use alloc::vec::Vec;
 
 use base::seen::SeenSet;
 use kernel::property::{
-    CheckResult, Exempt, FailurePattern, Moment, Obligations, Observation, Property, RunEnd,
-    Violation,
+    CheckResult, Description, Exempt, FailurePattern, Moment, Obligations, Observation, Property,
+    RunEnd, Violation,
 };
 
 use crate::port::{MessageEvent, Messaging, RemovalReason};
@@ -187,7 +187,7 @@ impl Property<Messaging> for NoLostMessage {
         let held = CheckResult::held(self.completed, "message");
         self.accepted.finish(end, "message", held, |id, _, status| {
             let status = status.describe("was settled", "was not processed");
-            format!("{id} was accepted and {status}")
+            Description::about(id, format!("{id} was accepted and {status}"))
         })
     }
 }

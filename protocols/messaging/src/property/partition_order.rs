@@ -4,7 +4,7 @@ use alloc::collections::BTreeMap;
 use alloc::format;
 
 use base::seen::SeenSet;
-use kernel::property::{Checker, Ignored, Moment, Observation, always};
+use kernel::property::{Checker, Description, Ignored, Moment, Observation, always};
 
 use crate::port::{MessageEvent, Messaging};
 use crate::{MessageId, ProducerId};
@@ -36,9 +36,12 @@ pub(super) fn partition_order() -> impl Checker<Messaging> {
         let this = (position, id, Ignored(cx.moment));
         match state.last.insert(reader, this) {
             Some((last_offset, last, since)) if is_new && last_offset > position => {
-                let description = format!(
-                    "node {} processed {id} (offset {position}) after {last} (offset {last_offset})",
-                    node.0
+                let description = Description::about(
+                    id,
+                    format!(
+                        "node {} processed {id} (offset {position}) after {last} (offset {last_offset})",
+                        node.0
+                    ),
                 );
                 cx.conflict(since.0, &[node], description)
             }

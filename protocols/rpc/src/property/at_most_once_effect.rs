@@ -3,7 +3,9 @@
 use alloc::collections::VecDeque;
 use alloc::format;
 
-use kernel::property::{CheckResult, Ignored, Moment, Observation, Property, RunEnd, Violation};
+use kernel::property::{
+    CheckResult, Description, Ignored, Moment, Observation, Property, RunEnd, Violation,
+};
 use kernel::summary::summary;
 
 use super::call_set::CallSet;
@@ -76,8 +78,11 @@ impl EffectSet {
                 let when =
                     conflicts_with.map_or_else(|| "before".into(), |at| format!("at {}ms", at.at));
                 let (node, request) = (server.0, summary(&executed.request));
-                let message = format!(
-                    "node {node} executed {key} {request}, which had already taken effect {when}"
+                let message = Description::about(
+                    key,
+                    format!(
+                        "node {node} executed {key} {request}, which had already taken effect {when}"
+                    ),
                 );
                 Err(Violation {
                     conflicts_with,

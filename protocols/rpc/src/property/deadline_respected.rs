@@ -3,7 +3,9 @@
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 
-use kernel::property::{CheckResult, Moment, Observation, Property, RunEnd, Violation};
+use kernel::property::{
+    CheckResult, Description, Moment, Observation, Property, RunEnd, Violation,
+};
 use kernel::summary::summary;
 use kernel::time::{SimDuration, SimTime};
 
@@ -54,12 +56,15 @@ impl<S: Service> DeadlineRespected<S> {
     fn overdue(&self, is_past: impl Fn(SimTime) -> bool) -> Option<Violation> {
         let (due, key) = *self.due.first().filter(|(due, _)| is_past(*due))?;
         let call = self.pending.get(&key)?;
-        let message = format!(
-            "node {} began {key} {} at {}ms with a deadline of {}, and it had not ended at {due}ms",
-            key.client.0,
-            summary(&call.request),
-            call.since.at,
-            call.deadline
+        let message = Description::about(
+            key,
+            format!(
+                "node {} began {key} {} at {}ms with a deadline of {}, and it had not ended at {due}ms",
+                key.client.0,
+                summary(&call.request),
+                call.since.at,
+                call.deadline
+            ),
         );
         Some(Violation::new(call.since, &[key.client], message))
     }

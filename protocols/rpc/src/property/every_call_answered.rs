@@ -4,7 +4,7 @@ use alloc::format;
 
 use kernel::id::NodeId;
 use kernel::property::{
-    CheckResult, Exempt, Moment, Obligations, Observation, Property, RunEnd, Violation,
+    CheckResult, Description, Exempt, Moment, Obligations, Observation, Property, RunEnd, Violation,
 };
 use kernel::summary::summary;
 
@@ -99,11 +99,14 @@ impl<S: Service> Property<Rpc<S>> for EveryCallAnswered<S> {
                 match expected {
                     ExpectedEvent::Begin(..) => {
                         let fate = fate.describe("began", "never began");
-                        format!("node {node} was asked to call {request}, which {fate}")
+                        format!("node {node} was asked to call {request}, which {fate}").into()
                     }
                     ExpectedEvent::End(key) => {
                         let fate = fate.describe("ended", "never ended");
-                        format!("node {node} began {key} {request}, which {fate}")
+                        Description::about(
+                            key,
+                            format!("node {node} began {key} {request}, which {fate}"),
+                        )
                     }
                 }
             })

@@ -3,7 +3,7 @@
 use alloc::format;
 
 use kernel::property::{
-    CheckResult, Exempt, Moment, Obligations, Observation, Property, RunEnd, Violation,
+    CheckResult, Description, Exempt, Moment, Obligations, Observation, Property, RunEnd, Violation,
 };
 use kernel::summary::summary;
 
@@ -100,10 +100,13 @@ impl<S: Service> ExactlyOnceEffect<S> {
                     self.applied += u64::from(is_done && took_effect);
                     if *trusted && *occurrence == Occurrence::Rewound {
                         let (key, request) = (executed.key, summary(&executed.request));
-                        let message = format!(
-                            "node {} applied {key} {request} as effect {effect}, a number that it had already \
+                        let message = Description::about(
+                            key,
+                            format!(
+                                "node {} applied {key} {request} as effect {effect}, a number that it had already \
                                 used, so its effects from that number on were lost",
-                            server.0
+                                server.0
+                            ),
                         );
                         return Err(Violation::new(moment, &[*server], message));
                     }
@@ -141,7 +144,10 @@ impl<S: Service> Property<Rpc<S>> for ExactlyOnceEffect<S> {
             };
             let fate = fate.describe("took effect", "did not take effect");
             let (node, request) = (call.node.0, summary(request));
-            format!("node {node} {action} {key} {request}, which {fate}")
+            Description::about(
+                key,
+                format!("node {node} {action} {key} {request}, which {fate}"),
+            )
         })
     }
 }

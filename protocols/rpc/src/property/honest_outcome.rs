@@ -6,7 +6,9 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 use kernel::id::NodeId;
-use kernel::property::{CheckResult, Moment, Observation, Property, RunEnd, Violation};
+use kernel::property::{
+    CheckResult, Description, Moment, Observation, Property, RunEnd, Violation,
+};
 use kernel::summary::summary;
 
 use super::call_set::CallSet;
@@ -79,10 +81,13 @@ impl<S: Service> HonestOutcome<S> {
             return Ok(());
         }
         let (node, request, client) = (server.0, summary(&executed.request), key.client.0);
-        let message = format!(
-            "node {node} executed {key} {request}, which node {client} had reported as not executed"
+        let message = Description::about(
+            key,
+            format!(
+                "node {node} executed {key} {request}, which node {client} had reported as not executed"
+            ),
         );
-        Err(Violation::new(moment, &[key.client, server], message))
+        Err(Violation::new(moment, &[key.client, server], message).with_kind("false_failure"))
     }
 
     fn on_ended(
@@ -105,10 +110,18 @@ impl<S: Service> HonestOutcome<S> {
         let Some((reason, server)) = call.contradiction(outcome) else {
             return Ok(());
         };
+        let kind = if outcome.is_definite_failure() {
+            "false_failure"
+        } else {
+            "false_success"
+        };
         let nodes: Vec<_> = [client].into_iter().chain(server).collect();
         let (node, outcome, request) = (client.0, summary(outcome), summary(&call.request));
-        let message = format!("node {node} reported {outcome} for {key} {request}, but {reason}");
-        Err(Violation::new(moment, &nodes, message))
+        let message = Description::about(
+            key,
+            format!("node {node} reported {outcome} for {key} {request}, but {reason}"),
+        );
+        Err(Violation::new(moment, &nodes, message).with_kind(kind))
     }
 }
 

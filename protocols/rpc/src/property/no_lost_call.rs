@@ -3,7 +3,7 @@
 use alloc::format;
 
 use kernel::property::{
-    CheckResult, Exempt, Moment, Obligations, Observation, Property, RunEnd, Violation,
+    CheckResult, Description, Exempt, Moment, Obligations, Observation, Property, RunEnd, Violation,
 };
 use kernel::summary::summary;
 
@@ -66,7 +66,10 @@ impl<S: Service> Property<Rpc<S>> for NoLostCall<S> {
         self.calls.finish(end, "call", held, |key, call, fate| {
             let fate = fate.describe("was executed", "was not executed");
             let (node, request) = (call.node.0, summary(&call.data));
-            format!("node {node} began {key} {request}, which {fate}")
+            Description::about(
+                key,
+                format!("node {node} began {key} {request}, which {fate}"),
+            )
         })
     }
 }

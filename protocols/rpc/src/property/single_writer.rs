@@ -4,7 +4,9 @@ use alloc::collections::BTreeMap;
 use alloc::format;
 
 use kernel::id::NodeId;
-use kernel::property::{CheckResult, Ignored, Moment, Observation, Property, RunEnd, Violation};
+use kernel::property::{
+    CheckResult, Description, Ignored, Moment, Observation, Property, RunEnd, Violation,
+};
 use kernel::summary::summary;
 
 use super::observer::{Observer, Occurrence, RpcObservation};
@@ -53,8 +55,11 @@ impl<S: Service> Property<Rpc<S>> for SingleWriter {
             return Ok(());
         }
         let (node, key, request) = (server.0, executed.key, summary(&executed.request));
-        let message = format!(
-            "node {node} executed {key} {request} after {latest_key} had written under {latest}"
+        let message = Description::about(
+            key,
+            format!(
+                "node {node} executed {key} {request} after {latest_key} had written under {latest}"
+            ),
         );
         Err(Violation {
             conflicts_with: Some(at.0),

@@ -98,7 +98,32 @@ pub enum AssertionKind {
     },
 }
 
+/// The kind of an assertion, without its arguments.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum AssertionClass {
+    /// A safety property.
+    Always,
+    /// A liveness property.
+    Eventually,
+    /// A goal that some run must reach.
+    Sometimes,
+    /// A bound on a metric, or on the time until a metric recovers.
+    Metric,
+}
+
 impl AssertionKind {
+    /// Returns the kind without its arguments.
+    #[must_use]
+    pub const fn class(&self) -> AssertionClass {
+        match self {
+            AssertionKind::Always { .. } => AssertionClass::Always,
+            AssertionKind::Eventually { .. } => AssertionClass::Eventually,
+            AssertionKind::Sometimes { .. } => AssertionClass::Sometimes,
+            AssertionKind::Metric { .. } | AssertionKind::Recovery { .. } => AssertionClass::Metric,
+        }
+    }
+
     /// Returns the name of the metric, if the assertion is about one.
     #[must_use]
     pub fn metric(&self) -> Option<&str> {

@@ -48,7 +48,7 @@ fn written_faults_parse_to_the_same_faults() {
         let (_, text) = examples()
             .find(|(path, _)| path == "scenario.faults.Crash")
             .unwrap();
-        let mut tree = Fixture::new(&text).scenario().tree;
+        let mut tree = Fixture::new(&text).scenario().tree();
         tree.set("faults", RonValue::Leaf(faults.to_owned()));
         tree.without_defaults().to_line()
     };

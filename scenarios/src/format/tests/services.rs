@@ -225,7 +225,7 @@ fn services_select_the_protocol_and_the_nodes() {
             .contains(r#"[Cached(in: "d", miss: [])]), Pool(size: 10)], "nop": []"#)
     );
     assert!(
-        base.tree
+        base.tree()
             .without_defaults()
             .to_line()
             .contains(r#""db": ()"#)

@@ -35,7 +35,7 @@ use kernel::time::SimTime;
 use super::assertions::{AssertionResult, ExplanationStep};
 use super::{format_instant, plan};
 use crate::confidentiality;
-use crate::format::{BehaviorSpec, FaultKind, Scenario, SourceSpan};
+use crate::format::{AssertionClass, BehaviorSpec, FaultKind, Scenario, SourceSpan};
 
 /// Maximum number of reported steps of a causal chain. The middle of a longer chain is omitted.
 const CHAIN_MAX: usize = 12;
@@ -49,7 +49,9 @@ pub(super) fn last_relevant_event(result: &AssertionResult) -> Option<u64> {
     match (&result.violation, result.slowest) {
         // A safety violation depends only on earlier events. A liveness violation depends on the whole run, because
         // any later event could have met the obligation.
-        (Some(violation), _) if result.detected_at.is_some() || result.kind == "always" => {
+        (Some(violation), _)
+            if result.detected_at.is_some() || result.class == AssertionClass::Always =>
+        {
             Some(violation.since.event)
         }
         (Some(_), _) => Some(u64::MAX),
@@ -84,9 +86,7 @@ pub(super) fn explain(
                 result.explanation.extend(history.describe_capture());
                 continue;
             }
-            let mut words = violation.message.split_whitespace();
-            let name = words.find(|word| word.starts_with('#'));
-            let name = name.map(|name| name.trim_end_matches(|c: char| !c.is_alphanumeric()));
+            let name = violation.subject.as_deref();
             let (conflicting, origin) =
                 (conflicting.unwrap_or_default(), origin.unwrap_or_default());
             result.explanation = history.explain(&conflicting, &origin, name);

@@ -4,7 +4,6 @@
 use std::collections::BTreeSet;
 
 use engine::trace::{TraceEvent, TraceEventKind, causes};
-use kernel::id::NodeId;
 use kernel::time::SimTime;
 
 use super::super::assertions::ExplanationStep;
@@ -75,32 +74,14 @@ impl TraceIndex<'_> {
         explanation
     }
 
-    /// Returns the request that was issued at `since` and led to the event at `index`.
+    /// Returns the request that was issued at `since` and led to the event at `index`, unless that is ambiguous.
     fn originating_request(&self, since: SimTime, index: usize) -> Option<&TraceEvent> {
-        let origin = match self.trace.events[index].kind {
-            TraceEventKind::Deliver(text) => parse_origin(self.trace.string(text)),
-            _ => None,
-        };
-        let is_origin = |request: &&TraceEvent| {
-            let payload = match request.kind {
-                TraceEventKind::Request(text) => self.trace.string(text).split_once(' '),
-                _ => None,
-            };
-            payload.is_some_and(|(_, payload)| origin == Some((request.node, payload)))
-        };
         let requests = || {
             let all = self.trace.events.iter();
             all.filter(|it| it.at == since && matches!(it.kind, TraceEventKind::Request(_)))
         };
         requests()
             .find(|request| request.id == self.roots[index])
-            .or_else(|| requests().find(is_origin))
-            .or_else(|| requests().next())
+            .or_else(|| requests().next().filter(|_| requests().count() == 1))
     }
-}
-
-/// Parses the sender and the payload from a delivery summary such as `"hello" from n1`.
-fn parse_origin(summary: &str) -> Option<(NodeId, &str)> {
-    let (payload, node) = summary.rsplit_once(" from n")?;
-    Some((NodeId(node.parse().ok()?), payload))
 }

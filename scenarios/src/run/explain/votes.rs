@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use engine::trace::{TraceEvent, TraceEventKind};
+use engine::trace::{TraceEvent, TraceEventKind, ValueInfo};
 use kernel::id::NodeId;
 use kernel::summary::node_list;
 
@@ -55,10 +55,8 @@ impl CausalHistory<'_> {
         let TraceEventKind::Recv { from, text, .. } = last.kind else {
             return vec![];
         };
-        let text = strip_link_headers(self.index.trace.string(text));
-        // A message without a number, such as `BrokerHeartbeat`, does not identify a proposal, so equal messages are not
-        // related votes.
-        if !text.contains(|c: char| c.is_ascii_digit()) {
+        let message = self.index.trace.value(text);
+        if !self.can_be_vote(last, message) {
             return vec![];
         }
         let Some(root) = self.index.root(last) else {
@@ -70,7 +68,7 @@ impl CausalHistory<'_> {
             before.filter(|(event, event_root)| *event_root == root && event.node == last.node)
         {
             if let TraceEventKind::Recv { from, text: id, .. } = event.kind
-                && strip_link_headers(self.index.trace.string(id)) == text
+                && self.index.trace.value(id) == message
                 && !self.triggered(event, action)
             {
                 voters.insert(from);
@@ -84,17 +82,31 @@ impl CausalHistory<'_> {
         voters.into_iter().collect()
     }
 
+    /// Returns false for a heartbeat: a message that a timer sent, and that is equal to all others of its kind. It
+    /// does not identify a proposal.
+    fn can_be_vote(&self, recv: &TraceEvent, message: ValueInfo) -> bool {
+        let ValueInfo::Message { kind, .. } = message else {
+            return false;
+        };
+        let differs = |it: &ValueInfo| {
+            matches!(it, ValueInfo::Message { kind: other, .. } if *other == kind) && *it != message
+        };
+        let is_sent_by_timer = |steps: &[&TraceEvent]| {
+            steps[2].id == recv.id && matches!(steps[0].kind, TraceEventKind::Timer(_))
+        };
+        !self.chain.windows(3).any(is_sent_by_timer) || self.index.trace.values.iter().any(differs)
+    }
+
     /// Returns whether `recv` immediately triggered an action of the same kind as `action`. If so, the node
     /// did more than count the message.
     fn triggered(&self, recv: &TraceEvent, action: &TraceEvent) -> bool {
         let trace = self.index.trace;
         let action_kind = |event: &TraceEvent| match event.kind {
-            TraceEventKind::Send { text, .. } => {
-                let kinds = trace.string(text).split(|c: char| !c.is_alphabetic());
-                let kinds = kinds.filter(|kind| !kind.is_empty());
-                kinds.take(2).collect::<Vec<_>>().join(" ")
-            }
-            action_kind => action_kind.name().to_owned(),
+            TraceEventKind::Send { text, .. } => match trace.value(text) {
+                ValueInfo::Message { kind, .. } => kind,
+                _ => "",
+            },
+            other => other.name(),
         };
         let after = trace.events.partition_point(|it| it.id <= recv.id);
         let simultaneous = trace.events[after..]
@@ -105,43 +117,5 @@ impl CausalHistory<'_> {
             simultaneous.filter(|it| it.cause == recv.id),
         );
         effects.any(|it| action_kind(it) == action)
-    }
-}
-
-/// Strips link-layer sequence numbers and attempt counts from a summary: `Msg{#3 x2 Vote{7}}` becomes `Msg{ Vote{7}}`.
-fn strip_link_headers(text: &str) -> String {
-    let mut stripped = String::new();
-    for part in text.split(' ') {
-        let number = part.find('#').filter(|at| {
-            let digits = &part[at + 1..];
-            !digits.is_empty() && digits.bytes().all(|byte| byte.is_ascii_digit())
-        });
-        let is_attempt_count = part
-            .strip_prefix('x')
-            .is_some_and(|n| n.parse::<u64>().is_ok());
-        match number {
-            Some(at) => stripped.push_str(&part[..at]),
-            None if is_attempt_count => continue,
-            None => stripped.push_str(part),
-        }
-        stripped.push(' ');
-    }
-    stripped
-}
-
-#[cfg(test)]
-mod tests {
-    use super::strip_link_headers;
-
-    #[test]
-    fn link_sequence_numbers_are_ignored() {
-        assert_eq!(
-            strip_link_headers("Msg{#3 Vote{7}}"),
-            strip_link_headers("Msg{#12 x2 Vote{7}}")
-        );
-        assert_ne!(
-            strip_link_headers("Msg{#3 Vote{7}}"),
-            strip_link_headers("Msg{#3 Vote{8}}")
-        );
     }
 }

@@ -20,6 +20,7 @@ use serde::Serialize;
 use super::outcome::PropertyVerdict;
 use super::real_time::BootState;
 use super::schedule::ScheduledEvent;
+use crate::trace::ValueInfo;
 
 /// A reference to a protocol-specific value: a slot in the slab that stores values of that kind. The holder of the last
 /// reference must free the slot.
@@ -209,6 +210,9 @@ pub trait Cluster {
 
     /// Returns a value for display or encoding.
     fn value(&self, value: ValueRef) -> &dyn ErasedValue;
+
+    /// Returns the facts about a value that a trace keeps next to its summary.
+    fn describe(&self, value: ValueRef) -> ValueInfo;
 
     /// Drops a value and frees its slot.
     fn free(&mut self, value: ValueRef);

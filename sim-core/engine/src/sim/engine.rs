@@ -347,7 +347,9 @@ impl AnyEngine<'_> {
         let previous_activity = self.activity.read();
         self.activity.set(Activity::Trace);
         let cluster = &self.cluster;
-        let make_kind = make_kind(&mut |value| recorder.intern_summary(cluster.value(value)));
+        let make_kind = make_kind(&mut |value| {
+            recorder.intern_value(cluster.value(value), &|| cluster.describe(value))
+        });
         recorder.record(TraceEvent {
             id,
             cause,

@@ -3,13 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use kernel::id::NodeId;
-use kernel::protocol::TICK;
 use kernel::time::{SimDuration, SimTime};
 
 use super::net::script::MessageScript;
 
 /// The times at which timers are allowed to fire, by node and timer kind. A timer fires at the first listed time that
-/// is not before its deadline. If there is no such time, the timer never fires. A [`TICK`] always fires at
+/// is not before its deadline. If there is no such time, the timer never fires. A tick always fires at
 /// its deadline.
 ///
 /// As in [`MessageScript`], a timer's kind is the first word of its name in the trace, such as `election` for
@@ -31,9 +30,6 @@ impl ScriptedTimers {
         name: &str,
         deadline: SimTime,
     ) -> Option<SimTime> {
-        if name == TICK {
-            return Some(deadline);
-        }
         let next = |key: &str| {
             self.0
                 .get(&(node, key.to_owned()))?

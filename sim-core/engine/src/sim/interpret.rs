@@ -18,6 +18,7 @@ use super::real_time::Output;
 use super::schedule::ScheduledEvent;
 use super::timers::ArmedTimer;
 use crate::trace::TraceEventKind;
+use crate::trace::ValueInfo;
 
 /// The event that a handler is processing, which is the cause of all its effects.
 #[derive(Clone, Copy, Debug)]
@@ -234,6 +235,7 @@ impl AnyEngine<'_> {
         };
         let at = match &self.expiries {
             None => Some(at),
+            Some(_) if self.cluster.describe(ValueRef::Timer(slot)) == ValueInfo::Tick => Some(at),
             Some(expiries) => {
                 let name = self.cluster.value(ValueRef::Timer(slot)).to_string();
                 expiries.next_expiry(node, &name, at)

@@ -4,6 +4,7 @@ use std::hash::{Hash, Hasher};
 use std::rc::Rc;
 
 use kernel::canonical::digest;
+use kernel::canonical::payload_digest;
 use kernel::disk::{Boot, Disk};
 use kernel::env::{ChoiceSource, Env};
 use kernel::id::NodeId;
@@ -25,6 +26,7 @@ use super::outcome::PropertyVerdict;
 use super::real_time::BootState;
 use super::schedule::ScheduledEvent;
 use super::slab::Slab;
+use crate::trace::ValueInfo;
 
 /// A factory that builds the program of a node.
 pub(super) type ProgramFactory<'p, P> = Rc<dyn Fn(NodeId) -> P + 'p>;
@@ -316,6 +318,20 @@ impl<P: Node> Cluster for TypedCluster<'_, P> {
             ValueRef::Request(slot) => self.values.requests.get(slot),
             ValueRef::Indication(slot) => self.values.indications.get(slot),
             ValueRef::Write(slot) => self.values.writes.get(slot),
+        }
+    }
+
+    fn describe(&self, value: ValueRef) -> ValueInfo {
+        match value {
+            ValueRef::Message(slot) => {
+                let digest = payload_digest(self.values.messages.get(slot));
+                ValueInfo::Message {
+                    kind: digest.kind,
+                    payload: digest.hash,
+                }
+            }
+            ValueRef::Timer(slot) if P::is_tick(*self.values.timers.get(slot)) => ValueInfo::Tick,
+            _ => ValueInfo::Other,
         }
     }
 

@@ -312,6 +312,9 @@ pub struct Trace {
     pub events: Vec<TraceEvent>,
     /// The string table of summaries, indexed by [`StringId`].
     pub strings: Vec<String>,
+    /// The facts about the summarized values, indexed by [`StringId`]. Trace files do not store them.
+    #[serde(skip)]
+    pub values: Vec<ValueInfo>,
     /// The description of each fault, such as `faults[0]: after 2 sends`, by fault index.
     pub faults: Vec<String>,
     /// The role of each node, such as `broker`. Empty if all nodes have the same role or the roles are unknown.
@@ -320,7 +323,30 @@ pub struct Trace {
     pub unrecorded_events: u64,
 }
 
+/// The facts about a value that analyses need, so that they do not depend on the wording of its summary.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum ValueInfo {
+    /// A message.
+    Message {
+        /// The name of its type or variant.
+        kind: &'static str,
+        /// The hash of its contents, without the headers of the links.
+        payload: u64,
+    },
+    /// A timer that is a tick.
+    Tick,
+    /// Any other value.
+    #[default]
+    Other,
+}
+
 impl Trace {
+    /// Returns the facts about the value with the summary `id`.
+    #[must_use]
+    pub fn value(&self, id: StringId) -> ValueInfo {
+        self.values.get(id.0 as usize).copied().unwrap_or_default()
+    }
+
     /// Returns the string for `id`, or an empty string if there is none.
     #[must_use]
     pub fn string(&self, id: StringId) -> &str {

@@ -6,7 +6,7 @@ use std::ops::ControlFlow;
 use kernel::summary::MAX_SUMMARY_CHARS;
 
 use super::interner::Interner;
-use super::{StringId, Trace, TraceEvent};
+use super::{StringId, Trace, TraceEvent, ValueInfo};
 
 /// The maximum number of events passed to a sink in one call.
 pub const EVENTS_PER_CHUNK: usize = 4_096;
@@ -24,6 +24,9 @@ pub trait TraceSink: Send {
     /// Ends the trace. `unrecorded_events` is the number of events that were not recorded, including those that the
     /// sink rejected.
     fn finish(&mut self, unrecorded_events: u64);
+
+    /// Receives the facts about a value, before the first event that has its summary.
+    fn describe(&mut self, _summary: &str, _info: ValueInfo) {}
 }
 
 impl Trace {
@@ -43,6 +46,7 @@ pub struct Recorder<'s> {
     /// All recorded events or, when streaming, the events not yet passed to the sink.
     events: Vec<TraceEvent>,
     strings: Interner,
+    values: Vec<ValueInfo>,
     faults: Vec<String>,
     include_details: bool,
     /// The number of events that can still be recorded.
@@ -110,6 +114,24 @@ impl<'s> Recorder<'s> {
         self.intern_truncated(value, MAX_SUMMARY_CHARS)
     }
 
+    /// Like [`Recorder::intern_summary`], and also stores the result of `describe` if the summary is new.
+    pub fn intern_value(
+        &mut self,
+        value: &(impl Display + ?Sized),
+        describe: &dyn Fn() -> ValueInfo,
+    ) -> StringId {
+        let id = self.intern_summary(value);
+        let index = id.0 as usize;
+        if self.remaining > 0 && index >= self.values.len() {
+            self.values.resize(index, ValueInfo::Other);
+            self.values.push(describe());
+            if let Destination::TraceSink(sink) = &mut self.destination {
+                sink.describe(&self.strings.as_slice()[index], self.values[index]);
+            }
+        }
+        id
+    }
+
     /// Like [`Recorder::intern_summary`], but truncates to `max_chars` characters.
     pub fn intern_truncated(
         &mut self,
@@ -123,6 +145,7 @@ impl<'s> Recorder<'s> {
         if self.strings.len() >= STRINGS_MAX && !matches!(self.destination, Destination::Memory) {
             self.flush();
             self.strings.clear();
+            self.values.clear();
         }
         self.strings.intern(value, max_chars)
     }
@@ -135,6 +158,7 @@ impl<'s> Recorder<'s> {
             Destination::Memory => Some(Trace {
                 events: self.events,
                 strings: self.strings.into_inner(),
+                values: self.values,
                 faults: self.faults,
                 roles: Vec::new(),
                 unrecorded_events: self.unrecorded_events,

@@ -3,8 +3,8 @@
 use std::hash::Hash;
 
 use super::{
-    CheckResult, Checker, Exempt, FailurePattern, Ignored, Moment, Obligation, ObligationStatus,
-    Obligations, Observation, Property, RunEnd, Violation,
+    CheckResult, Checker, Description, Exempt, FailurePattern, Ignored, Moment, Obligation,
+    ObligationStatus, Obligations, Observation, Property, RunEnd, Violation,
 };
 use crate::id::NodeId;
 use crate::port::Port;
@@ -38,7 +38,7 @@ pub fn leads_to<P, K, N, S>(
     rule: impl Fn(&mut Obligations<K, N>, &mut S, &mut Context<'_>, &Observation<'_, P>)
     + Clone
     + 'static,
-    describe: impl Fn(&K, &Obligation<N>, ObligationStatus) -> String + Clone + 'static,
+    describe: impl Fn(&K, &Obligation<N>, ObligationStatus) -> Description + Clone + 'static,
 ) -> impl Checker<P>
 where
     P: Port,
@@ -90,7 +90,11 @@ impl Context<'_> {
     ///
     /// # Errors
     /// Always returns a violation by `nodes`.
-    pub fn violation(&self, nodes: &[NodeId], message: String) -> Result<(), Violation> {
+    pub fn violation(
+        &self,
+        nodes: &[NodeId],
+        message: impl Into<Description>,
+    ) -> Result<(), Violation> {
         Err(Violation::new(self.moment, nodes, message))
     }
 
@@ -102,7 +106,7 @@ impl Context<'_> {
         &self,
         earlier: Moment,
         nodes: &[NodeId],
-        message: String,
+        message: impl Into<Description>,
     ) -> Result<(), Violation> {
         Err(Violation {
             conflicts_with: Some(earlier),
@@ -191,7 +195,7 @@ mod tests {
                     Observation::Indicated(_, n) => cx.count_if(pending.discharge(n, cx.moment)),
                     _ => (),
                 },
-                |_, _, _| String::new(),
+                |_, _, _| "".into(),
             );
             for (observation, event) in schedule.iter().zip(1..) {
                 let at = SimTime::from_nanos(event);

@@ -47,7 +47,7 @@
 //!     },
 //!     |(node, n), _, status| {
 //!         let outcome = status.describe("got a response", "got no response");
-//!         format!("request {n} at node {} {outcome}", node.0)
+//!         format!("request {n} at node {} {outcome}", node.0).into()
 //!     },
 //! );
 //!
@@ -105,6 +105,6 @@ pub use most_nodes::MostNodes;
 pub use obligations::{Exempt, Obligation, ObligationStatus, ObligationSummary, Obligations};
 pub use observation::Observation;
 pub use quiescence::Quiescence;
-pub use result::{CheckResult, Violation};
+pub use result::{CheckResult, Description, Violation, ViolationKind};
 pub use run_end::RunEnd;
 pub use stopwatch::Stopwatch;

@@ -2,7 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{CheckResult, Disruptions, Ignored, Moment, Observation, RunEnd, Violation};
+use super::{
+    CheckResult, Description, Disruptions, Ignored, Moment, Observation, RunEnd, Violation,
+};
 use crate::id::NodeId;
 use crate::port::Port;
 use crate::summary::pluralize;
@@ -69,12 +71,12 @@ pub struct ObligationSummary {
 impl ObligationSummary {
     /// Adds an obligation of `nodes` that arose at `since`. `message` describes the obligation and is called only if
     /// the description is needed.
-    pub fn add(
+    pub fn add<D: Into<Description>>(
         &mut self,
         since: Moment,
         status: ObligationStatus,
         nodes: &[NodeId],
-        message: &dyn Fn() -> String,
+        message: &dyn Fn() -> D,
     ) {
         self.count += 1;
         match status {
@@ -83,7 +85,7 @@ impl ObligationSummary {
                 self.pending += 1;
                 let existing = self.oldest_pending.as_ref();
                 if existing.is_none_or(|(existing, _)| since < *existing) {
-                    self.oldest_pending = Some((since, message()));
+                    self.oldest_pending = Some((since, message().into().message));
                 }
             }
             ObligationStatus::Late(_) | ObligationStatus::Violated => {
@@ -279,12 +281,12 @@ impl<K: Ord, N> Obligations<K, N> {
     ///
     /// `describe` formats an obligation and its status. `noun` is the word used to count further violations, as in
     /// `(and 1 more request)`.
-    pub fn finish(
+    pub fn finish<D: Into<Description>>(
         &self,
         end: &RunEnd,
         noun: &str,
         held: CheckResult,
-        describe: impl Fn(&K, &Obligation<N>, ObligationStatus) -> String,
+        describe: impl Fn(&K, &Obligation<N>, ObligationStatus) -> D,
     ) -> CheckResult {
         let mut summary = ObligationSummary::default();
         let mut add = |key, obligation: &Obligation<N>, discharged| {
@@ -365,7 +367,7 @@ mod tests {
             });
             let late = Violation {
                 is_late: true,
-                ..Violation::new(moment(2), &[NodeId(0)], "b too late (at 14ms)".into())
+                ..Violation::new(moment(2), &[NodeId(0)], "b too late (at 14ms)")
             };
             let expected = if fault_start == 13 {
                 CheckResult::Violated(late)

@@ -1,5 +1,7 @@
 //! The results of checkers.
 
+use core::fmt::Display;
+
 use super::{Measurement, Moment};
 use crate::id::NodeId;
 use crate::summary::pluralize;
@@ -35,6 +37,10 @@ impl CheckResult {
 /// A violation of a property.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Violation {
+    /// The way in which the property was violated. A search groups failures by property and kind, never by message.
+    pub kind: ViolationKind,
+    /// The ID of the affected message or operation, as traces show it. Explanations list the nodes that received it.
+    pub subject: Option<String>,
     /// The event that violated the property, or that created the obligation that was not met.
     pub since: Moment,
     /// An earlier event that conflicts with this one, such as the first of two executions of the same call.
@@ -53,8 +59,11 @@ pub struct Violation {
 impl Violation {
     /// Creates a violation by `nodes`. `since` is the violating event, or the event that created the unmet obligation.
     #[must_use]
-    pub fn new(since: Moment, nodes: &[NodeId], message: String) -> Self {
+    pub fn new(since: Moment, nodes: &[NodeId], description: impl Into<Description>) -> Self {
+        let Description { message, subject } = description.into();
         Violation {
+            kind: ViolationKind::default(),
+            subject,
             since,
             conflicts_with: None,
             origin: None,
@@ -62,5 +71,49 @@ impl Violation {
             nodes: nodes.to_vec(),
             is_late: false,
         }
+    }
+
+    /// Sets the [kind](ViolationKind).
+    #[must_use]
+    pub const fn with_kind(mut self, name: &'static str) -> Self {
+        self.kind = ViolationKind(name);
+        self
+    }
+}
+
+/// One of the ways in which a safety property can be violated, such as `ViolationKind("aborted_read")`. Distinguish
+/// kinds only if they indicate different bugs. The default kind has an empty name.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub struct ViolationKind(pub &'static str);
+
+/// The message and subject of a [`Violation`]. A string converts into a description with only a message.
+#[derive(Clone, Debug)]
+pub struct Description {
+    pub(super) message: String,
+    subject: Option<String>,
+}
+
+impl Description {
+    /// Describes a violation that affects the message or operation with the ID `subject`.
+    pub fn about(subject: impl Display, message: String) -> Description {
+        Description {
+            subject: Some(subject.to_string()),
+            ..message.into()
+        }
+    }
+}
+
+impl From<String> for Description {
+    fn from(message: String) -> Description {
+        Description {
+            message,
+            subject: None,
+        }
+    }
+}
+
+impl From<&str> for Description {
+    fn from(message: &str) -> Description {
+        message.to_owned().into()
     }
 }

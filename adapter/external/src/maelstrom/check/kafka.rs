@@ -62,9 +62,11 @@ pub fn unique_offsets(history: &History, _: &RunEnd) -> Result<CheckResult, Viol
             .get(&(key, message))
             .is_none_or(|send| send.invoked.event > source.end().event)
         {
-            return Err(source.violation(format_args!(
-                "{report}, but it was never sent or was rejected"
-            )));
+            return Err(source
+                .violation(format_args!(
+                    "{report}, but it was never sent or was rejected"
+                ))
+                .with_kind("unsent_message"));
         }
         let other = *by_offset.entry((key, offset)).or_insert(record);
         if other.message != message {
@@ -72,7 +74,9 @@ pub fn unique_offsets(history: &History, _: &RunEnd) -> Result<CheckResult, Viol
                 "{report}, but {} reported message {} there",
                 other.source, other.message
             );
-            return Err(source.conflict(other.source, problem));
+            return Err(source
+                .conflict(other.source, problem)
+                .with_kind("offset_reused"));
         }
         let other = *by_message.entry((key, message)).or_insert(record);
         if other.offset != offset {
@@ -80,7 +84,9 @@ pub fn unique_offsets(history: &History, _: &RunEnd) -> Result<CheckResult, Viol
                 "{report}, but {} reported a copy at offset {}",
                 other.source, other.offset
             );
-            return Err(source.conflict(other.source, problem));
+            return Err(source
+                .conflict(other.source, problem)
+                .with_kind("message_duplicated"));
         }
     }
     Ok(CheckResult::held(by_offset.len() as u64, "message"))
@@ -172,7 +178,7 @@ pub fn monotonic_offsets(history: &History, _: &RunEnd) -> Result<CheckResult, V
                         let problem = format_args!(
                             "returned offset {offset} of key {key} instead of one of at least {minimum}"
                         );
-                        return Err(call.violation(problem));
+                        return Err(call.violation(problem).with_kind("poll_order"));
                     }
                     minimum = offset.saturating_add(1);
                 }
@@ -189,7 +195,7 @@ pub fn monotonic_offsets(history: &History, _: &RunEnd) -> Result<CheckResult, V
                     "got offset {}, but the earlier {source} got offset {offset}",
                     send.offset
                 );
-                return Err(call.conflict(source, problem));
+                return Err(call.conflict(source, problem).with_kind("send_order"));
             }
             if earlier.last().is_none_or(|last| last.offset < send.offset) {
                 earlier.push(send);

@@ -167,7 +167,7 @@ impl Analysis<'_> {
                 if self.level >= Isolation::Snapshot && !is_consistent {
                     return Err(call.violation(format_args!(
                         "read {values:?} from key {key}, which contradicts its own earlier steps"
-                    )));
+                    )).with_kind("internal"));
                 }
                 (*suffix, *is_complete) = (values.clone(), true);
                 let is_external = !*is_written;
@@ -197,21 +197,23 @@ impl Analysis<'_> {
                     false => self.calls[**index].invoked.event < call.end().event,
                 };
                 let Some(index) = accesses.writers.get(value).filter(is_possible) else {
-                    return Err(
-                        call.violation(format_args!("{read}, which no transaction had written"))
-                    );
+                    return Err(call
+                        .violation(format_args!("{read}, which no transaction had written"))
+                        .with_kind("garbage_read"));
                 };
                 if values[..position].contains(value) {
-                    return Err(call.violation(format_args!("{read} twice in one list")));
+                    return Err(call
+                        .violation(format_args!("{read} twice in one list"))
+                        .with_kind("duplicate_elements"));
                 }
                 if self.level < Isolation::ReadCommitted || index == reader {
                     continue;
                 }
                 let writer = &self.calls[*index];
                 if writer.has_failed() {
-                    return Err(
-                        call.conflict(writer, format_args!("{read}, but {writer} aborted (G1a)"))
-                    );
+                    return Err(call
+                        .conflict(writer, format_args!("{read}, but {writer} aborted (G1a)"))
+                        .with_kind("G1a"));
                 }
                 if position + 1 == values.len() {
                     let last_write = steps(writer)
@@ -220,10 +222,12 @@ impl Analysis<'_> {
                         .filter_map(|it| it.write)
                         .next_back();
                     if last_write != Some(*value) {
-                        return Err(call.conflict(
-                            writer,
-                            format_args!("{read}, an intermediate value of {writer} (G1b)"),
-                        ));
+                        return Err(call
+                            .conflict(
+                                writer,
+                                format_args!("{read}, an intermediate value of {writer} (G1b)"),
+                            )
+                            .with_kind("G1b"));
                     }
                     self.add(*index, *reader, Dependency::WriteRead);
                 }
@@ -250,7 +254,9 @@ impl Analysis<'_> {
                 let problem = format_args!(
                     "and {other} both updated the same version of key {key} (lost update)"
                 );
-                return Err(self.calls[read.reader].conflict(other, problem));
+                return Err(self.calls[read.reader]
+                    .conflict(other, problem)
+                    .with_kind("lost_update"));
             }
         }
         Ok(())
@@ -274,7 +280,9 @@ impl Analysis<'_> {
                 "read {:?} from key {key}, but {other} read the incompatible {:?}",
                 read.values, longest.values
             );
-            return Err(self.calls[read.reader].conflict(other, problem));
+            return Err(self.calls[read.reader]
+                .conflict(other, problem)
+                .with_kind("incompatible_order"));
         }
         let order: Vec<usize> = longest.values.iter().map(|value| writers[value]).collect();
         for pair in order.windows(2) {
@@ -378,7 +386,7 @@ impl Analysis<'_> {
         let anomaly = ["G0", "G1c", "G2"][weakest as usize];
         Err(Violation {
             message: format!("dependency cycle ({anomaly}): {text}the first transaction"),
-            ..calls[0].conflict(calls[1], "")
+            ..calls[0].conflict(calls[1], "").with_kind("cycle")
         })
     }
 }

@@ -5,8 +5,8 @@ use alloc::format;
 
 use kernel::id::NodeId;
 use kernel::property::{
-    CheckResult, Exempt, FailurePattern, Moment, Obligations, Observation, Property, RunEnd,
-    Violation,
+    CheckResult, Description, Exempt, FailurePattern, Moment, Obligations, Observation, Property,
+    RunEnd, Violation,
 };
 
 use crate::MessageId;
@@ -162,7 +162,10 @@ impl Property<PubSub> for EverySubscriberNotified {
         self.obligations
             .finish(end, "notification", held, |(id, node), _, status| {
                 let status = status.describe("received it", "did not receive it");
-                format!("{id} was published, and node {} {status}", node.0)
+                Description::about(
+                    id,
+                    format!("{id} was published, and node {} {status}", node.0),
+                )
             })
     }
 }

@@ -5,7 +5,7 @@ use alloc::format;
 use base::seen::SeenSet;
 use kernel::id::NodeId;
 use kernel::property::{
-    CheckResult, FailurePattern, Moment, Observation, Property, RunEnd, Violation,
+    CheckResult, Description, FailurePattern, Moment, Observation, Property, RunEnd, Violation,
 };
 
 use crate::ProducerId;
@@ -38,7 +38,7 @@ impl Property<PubSub> for NoDuplicateNotification {
         if is_new || is_replayed || self.failures.is_untrusted(node) {
             return Ok(());
         }
-        let description = format!("node {} received {id} twice", node.0);
+        let description = Description::about(id, format!("node {} received {id} twice", node.0));
         Err(Violation::new(moment, &[node], description))
     }
 

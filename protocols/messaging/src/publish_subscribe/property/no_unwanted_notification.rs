@@ -4,7 +4,7 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 
 use kernel::id::NodeId;
-use kernel::property::{Checker, Observation, always};
+use kernel::property::{Checker, Description, Observation, always};
 
 use crate::publish_subscribe::port::{Indication, PubSub, Request};
 use crate::publish_subscribe::{TopicFilter, Watch};
@@ -26,9 +26,12 @@ pub(super) fn no_unwanted_notification() -> impl Checker<PubSub> {
             Observation::Indicated(node, Indication::Notified { id, topic }) => {
                 let mut patterns = requested.get(&node).into_iter().flatten();
                 if !patterns.any(|pattern| pattern.matches(topic)) {
-                    let description = format!(
-                        "node {} received {id} {topic} without a subscription",
-                        node.0
+                    let description = Description::about(
+                        id,
+                        format!(
+                            "node {} received {id} {topic} without a subscription",
+                            node.0
+                        ),
                     );
                     return cx.violation(&[node], description);
                 }

@@ -7,7 +7,7 @@ use alloc::vec::Vec;
 use base::seen::SeenSet;
 use consensus::atomic_commit::TransactionOutcome;
 use kernel::id::NodeId;
-use kernel::property::{Checker, Context, Observation, Violation, always};
+use kernel::property::{Checker, Context, Description, Observation, Violation, always};
 
 use crate::saga::port::{SagaEvent, SagaId, Sagas};
 
@@ -73,7 +73,12 @@ impl State {
         };
         let origin = |outcome| (outcome, saga.coordinator, saga.incarnation);
         if self.outcomes.contains_from(origin(opposite), saga.seq) {
-            return cx.violation(&[saga.coordinator], format!("saga {saga} {description}"));
+            return Err(Violation::new(
+                cx.moment,
+                &[saga.coordinator],
+                Description::about(saga, format!("saga {saga} {description}")),
+            )
+            .with_kind("outcome_changed"));
         }
         self.outcomes.insert_from(origin(outcome), saga.seq);
         // The saga is no longer in `active` if a recovering coordinator is repeating the outcome.
@@ -87,17 +92,19 @@ impl State {
         cx.count();
         let count = executed.len();
         let description = match outcome {
-            TransactionOutcome::Commit if count < step_count as usize => {
+            TransactionOutcome::Commit if count < step_count as usize => Description::about(
+                saga,
                 format!(
                     "saga {saga} committed with only {count} of its {step_count} steps executed"
-                )
-            }
-            TransactionOutcome::Abort if count > 0 => {
-                format!("saga {saga} aborted with {count} of its steps not compensated")
-            }
+                ),
+            ),
+            TransactionOutcome::Abort if count > 0 => Description::about(
+                saga,
+                format!("saga {saga} aborted with {count} of its steps not compensated"),
+            ),
             TransactionOutcome::Commit | TransactionOutcome::Abort => return Ok(()),
         };
         let nodes: Vec<NodeId> = executed.into_iter().chain([saga.coordinator]).collect();
-        cx.violation(&nodes, description)
+        Err(Violation::new(cx.moment, &nodes, description).with_kind("partial_outcome"))
     }
 }

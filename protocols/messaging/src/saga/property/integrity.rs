@@ -4,7 +4,7 @@ use alloc::collections::BTreeMap;
 use alloc::format;
 
 use kernel::id::NodeId;
-use kernel::property::{Checker, Ignored, Moment, Observation, Violation, always};
+use kernel::property::{Checker, Description, Ignored, Moment, Observation, Violation, always};
 
 use crate::saga::port::{SagaEvent, SagaId, Sagas};
 
@@ -42,7 +42,12 @@ pub(super) fn integrity() -> impl Checker<Sagas> {
         };
         Err(Violation {
             conflicts_with: known.map(|(since, _)| since.0),
-            ..Violation::new(cx.moment, &[node], format!("node {} {description}", node.0))
+            ..Violation::new(
+                cx.moment,
+                &[node],
+                Description::about(saga, format!("node {} {description}", node.0)),
+            )
+            .with_kind(known.map_or("never_executed", |_| "repeated"))
         })
     })
 }

@@ -4,7 +4,7 @@ use alloc::collections::BTreeMap;
 use alloc::format;
 
 use kernel::id::NodeId;
-use kernel::property::{Checker, Ignored, Moment, Observation, always};
+use kernel::property::{Checker, Description, Ignored, Moment, Observation, always};
 
 use crate::saga::port::{SagaEvent, SagaId, Sagas};
 
@@ -37,9 +37,12 @@ pub(super) fn isolation() -> impl Checker<Sagas> {
             }
             SagaEvent::Compensated(saga) => {
                 if let Some(Some((rejected, since))) = executed.remove(&saga) {
-                    let description = format!(
-                        "node {} rejected saga {rejected} because of saga {saga}, whose step it later compensated",
-                        node.0
+                    let description = Description::about(
+                        rejected,
+                        format!(
+                            "node {} rejected saga {rejected} because of saga {saga}, whose step it later compensated",
+                            node.0
+                        ),
                     );
                     return cx.conflict(since.0, &[node], description);
                 }

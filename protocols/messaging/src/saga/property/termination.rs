@@ -2,7 +2,7 @@
 
 use alloc::format;
 
-use kernel::property::{Checker, Exempt, Observation, leads_to};
+use kernel::property::{Checker, Description, Exempt, Observation, leads_to};
 
 use crate::saga::port::{SagaEvent, SagaId, Sagas};
 
@@ -25,7 +25,7 @@ pub(super) fn termination() -> impl Checker<Sagas> {
         },
         |saga, _, status| {
             let status = status.describe("ended", "has not ended");
-            format!("saga {saga} started but {status}")
+            Description::about(saga, format!("saga {saga} started but {status}"))
         },
     )
 }

@@ -98,7 +98,11 @@ fn violated_by<P: Payload, T: Timestamp>(
         ),
     };
     let nodes = [old, new];
-    Violation::new(since, &nodes[usize::from(old == new)..], message)
+    Violation::new(since, &nodes[usize::from(old == new)..], message).with_kind(if before {
+        "missed_order"
+    } else {
+        "false_order"
+    })
 }
 
 impl<P: Payload, T: Timestamp, G: Guarantee> Property<Clocked<P, T, G>> for ClockCondition<P, T> {

@@ -80,15 +80,16 @@ pub(super) fn group_integrity() -> impl Checker<GroupCommunication> {
             return Ok(());
         };
         cx.count();
-        let problem = if !ledger.is_member(node, &sent.1) {
-            "without being a member"
+        let (kind, problem) = if !ledger.is_member(node, &sent.1) {
+            ("not_a_member", "without being a member")
         } else if ledger.deliveries(&sent, Some(node)) > ledger.sends(&sent) {
-            "more often than it was sent"
+            ("duplicate", "more often than it was sent")
         } else {
             return Ok(());
         };
         let message = format!("node {} delivered {} {problem}", node.0, describe(&sent));
         cx.violation(&[node], message)
+            .map_err(|it| it.with_kind(kind))
     })
 }
 
@@ -166,7 +167,7 @@ pub(super) fn group_delivery(nodes: u32) -> impl Checker<GroupCommunication> {
                 &format!("delivered {sent}"),
                 &format!("did not deliver {sent}"),
             );
-            format!("{receiver} {status}")
+            format!("{receiver} {status}").into()
         },
     )
 }

@@ -58,7 +58,7 @@ pub(super) fn election_termination() -> impl Checker<GroupCommunication> {
         },
         |node, _, status| {
             let status = status.describe("learned the winner", "did not learn the winner");
-            format!("node {} started an election and {status}", node.0)
+            format!("node {} started an election and {status}", node.0).into()
         },
     )
 }

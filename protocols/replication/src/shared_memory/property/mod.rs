@@ -49,7 +49,7 @@ fn access_termination() -> impl Checker<SharedMemory> {
         },
         |(node, _), access, status| {
             let status = status.describe("completed", "did not complete");
-            format!("node {} requested {}, which {status}", node.0, access.data)
+            format!("node {} requested {}, which {status}", node.0, access.data).into()
         },
     )
 }

@@ -76,7 +76,7 @@ impl Property<SharedMemory> for SequentialConsistency {
                         "node {} reported {completion}, which does not match its oldest pending access",
                         node.0
                     );
-                    Violation::new(moment, &[node], message)
+                    Violation::new(moment, &[node], message).with_kind("unmatched_completion")
                 })?;
             }
             Observation::Crashed(node) => {
@@ -105,7 +105,7 @@ impl Property<SharedMemory> for SequentialConsistency {
             "node {} read {value} from address {address}, and no interleaving explains this and the earlier reads",
             node.0
         );
-        CheckResult::Violated(Violation::new(moment.0, &[node], message))
+        CheckResult::Violated(Violation::new(moment.0, &[node], message).with_kind("illegal_read"))
     }
 }
 

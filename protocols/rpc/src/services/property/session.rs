@@ -8,7 +8,8 @@ use alloc::vec::Vec;
 
 use kernel::prelude::{Either, NodeId};
 use kernel::property::{
-    CheckResult, FailurePattern, Ignored, Moment, Observation, Property, RunEnd, Violation,
+    CheckResult, Description, FailurePattern, Ignored, Moment, Observation, Property, RunEnd,
+    Violation,
 };
 
 use crate::services::{Data, Indication, Reply, ServiceGraph, Version};
@@ -65,8 +66,11 @@ impl Session {
             self.checked += 1;
             if read.number < bound.number {
                 let node = call.client.0;
-                let message = format!(
-                    "node {node} read {read} for key {key} in {call}, although it had already {verb} {bound}"
+                let message = Description::about(
+                    call,
+                    format!(
+                        "node {node} read {read} for key {key} in {call}, although it had already {verb} {bound}"
+                    ),
                 );
                 return Err(Violation {
                     conflicts_with: Some(since.0),

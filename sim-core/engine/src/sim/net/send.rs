@@ -263,7 +263,8 @@ impl AnyEngine<'_> {
             return;
         };
         self.activity.set(Activity::Trace);
-        let text = recorder.intern_summary(self.cluster.value(ValueRef::Message(body)));
+        let (cluster, value) = (&self.cluster, ValueRef::Message(body));
+        let text = recorder.intern_value(cluster.value(value), &|| cluster.describe(value));
         for (offset, to) in (0..).zip(receivers.iter()) {
             recorder.record(TraceEvent {
                 id: event + offset,
