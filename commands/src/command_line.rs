@@ -215,6 +215,16 @@ const FLAG_HINTS: &[(&str, &str, &str)] = &[
         "--verbose",
         "`stormglass trace latest` prints every event of the last run",
     ),
+    (
+        "check",
+        "--iterations",
+        "`--seeds N` sets the number of runs",
+    ),
+    (
+        "run",
+        "--chaos",
+        "`stormglass check FILE --chaos` searches with random faults",
+    ),
     ("check", "--runs", "`--seeds N` sets the number of runs"),
     (
         "sweep",

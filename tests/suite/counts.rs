@@ -45,7 +45,6 @@ fn protocol_variants() -> Vec<ProtocolVariant> {
     let mut variants = Vec::new();
     for entry in builtin_registry().entries() {
         if let MessageComplexity::Exact(costs) = entry.info.messages {
-            let entry = entry;
             variants.extend(costs.iter().map(|cost| ProtocolVariant { entry, cost }));
         }
     }

@@ -4,6 +4,7 @@ use std::ops::ControlFlow;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use builtin::builtin_registry;
+use kernel::property::{Violation, ViolationKind};
 use scenarios::format::{FaultKind, Overrides, RegistryEntry, Scenario, Sources, Timing, read};
 use scenarios::run::{RunOptions, run};
 use scenarios::search::{Chaos, Failure, FaultFamily, ScenarioLoader, Search, SearchSeeds, shrink};
@@ -437,4 +438,31 @@ fn inapplicable_faults_are_reported() {
     );
     assert_eq!(chaos.skipped_families().len(), 1);
     assert!(!chaos.is_empty());
+}
+
+#[test]
+fn failures_depend_on_the_kind_of_a_violation_and_not_on_its_wording() {
+    let stale_read = scenario(
+        r#"(name: "s", seed: 2, nodes: 3, protocol: QuorumRegister(read: 1, write: 1, write_back: false), network: (latency: "20ms"),
+            workload: [(at: "1ms", node: 0, do: Write("x")), (at: "5ms", node: 1, do: Read)], expect: ["always regularity"])"#,
+    );
+    let failures_after = |edit: fn(&mut Violation)| {
+        let mut run = run(&stale_read, RunOptions::default());
+        edit(
+            run.assertions[0]
+                .violation
+                .as_mut()
+                .expect("the read should be stale"),
+        );
+        Failure::from_run(&run)
+    };
+    let original = failures_after(|_| ());
+    assert_eq!(
+        failures_after(|it| it.message = "other words".to_owned()),
+        original
+    );
+    assert_ne!(
+        failures_after(|it| it.kind = ViolationKind("other")),
+        original
+    );
 }

@@ -3,11 +3,14 @@
 //! Add this line to the protocol's `impl ProtocolSpec`:
 //!
 //! ```
-//! # use kernel::prelude::*;
 //! # use determinism::LibcInterposer;
+//! # use kernel::protocol_spec::Hosting;
+//! # struct Settings;
+//! # impl Settings {
 //! fn hosting(&self) -> Hosting {
 //!     Hosting::interposed(&LibcInterposer)
 //! }
+//! # }
 //! ```
 //!
 //! The crate defines the C library's `getrandom`, `syscall` and `clock_gettime` in the executable. Inside a handler,

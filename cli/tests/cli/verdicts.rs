@@ -376,3 +376,118 @@ fn runs_that_differ_only_in_timing_are_different() {
         assert_eq!(actual, Some(code), "{text}");
     }
 }
+
+#[test]
+fn one_bug_is_one_failure_with_or_without_shards() {
+    let directory = copy_inputs();
+    let failures = |command: &str| {
+        let text = assert_command(&directory, &format!("{command} -q --json"), 1, "");
+        let results: serde_json::Value =
+            serde_json::from_str(&text).expect("the output should be JSON");
+        let failures = results["scenarios"][0]["failures"]
+            .as_array()
+            .into_iter()
+            .flatten();
+        failures
+            .map(|it| ["property", "kind", "runs", "first_run"].map(|key| it[key].clone()))
+            .collect::<Vec<_>>()
+    };
+    let unsharded = failures("check stale-read.ron --seeds 30");
+    assert_eq!(unsharded.len(), 1);
+    for shard in 1..=2 {
+        failures(&format!(
+            "check stale-read.ron --seeds 30 --shard {shard}/2 --runs-dir shards"
+        ));
+    }
+    assert_eq!(failures("merge shards"), unsharded);
+}
+
+#[test]
+fn one_seed_is_enough_to_reach_a_goal() {
+    let directory = copy_inputs();
+    for command in ["run", "check"] {
+        let command = format!("{command} goal.ron --seeds 20");
+        assert_command(&directory, &command, 0, "PASS");
+        assert_command(
+            &directory,
+            &format!("{command} --set network.loss=0"),
+            3,
+            "link_retransmitted",
+        );
+    }
+}
+
+/// Saves the failure of a scenario with the command `search`. Then makes each edit alone, given as the old text, the new
+/// text and whether it fixes the failure.
+#[track_caller]
+fn assert_edits(scenario: &str, search: &str, edits: &[(&str, &str, bool)]) {
+    let directory = temp_dir();
+    let write = |text: &str| {
+        fs::write(directory.path().join("s.ron"), text).expect("writing the file should succeed")
+    };
+    write(scenario);
+    assert_command(&directory, search, 1, "minimized");
+    for &(old, new, is_fix) in edits {
+        assert!(scenario.contains(old), "{old}");
+        write(&scenario.replace(old, new));
+        let (code, status) = if is_fix {
+            (0, "passes now")
+        } else {
+            (1, "still fails")
+        };
+        assert_command(&directory, "check s.ron --seeds 1", code, status);
+    }
+}
+
+#[test]
+fn a_saved_failure_passes_after_a_fix_in_any_field() {
+    let search = "check s.ron --seeds 1";
+    let services = r#"(name: "s", services: {"db": (replicas: 2, store: Database(lag: "50ms"), on: {"w": [Write], "r": [Read]})},
+        workload: [(at: "1ms", do: Call("db.w")), (at: "49ms", do: Call("db.r"))], expect: ["always read_your_writes"])"#;
+    assert_edits(
+        services,
+        search,
+        &[
+            ("[Read]", "[Read(primary: true)]", true),
+            ("50ms", "45ms", true),
+            ("50ms", "60ms", false),
+        ],
+    );
+    let deadline = r#"(name: "s", nodes: 5, protocol: BestEffortMulticast, network: (latency: "20ms"),
+        workload: [(at: "1ms", node: 0, do: Multicast("a"))], expect: ["eventually agreement within 10ms", "deliveries == 5"])"#;
+    assert_edits(
+        deadline,
+        search,
+        &[
+            ("10ms", "9s", true),
+            ("20ms", "2ms", true),
+            ("10ms", "11ms", false),
+        ],
+    );
+    let links = r#"(name: "s", nodes: 3, protocol: BestEffortMulticast, links: Assumed(Reliable), network: (latency: "20ms"),
+        workload: [(at: "1ms", node: 0, do: Multicast("a"))], expect: ["messages >= 3"])"#;
+    assert_edits(
+        links,
+        search,
+        &[
+            ("Assumed(Reliable)", "Reliable", true),
+            (">= 3", ">= 4", false),
+        ],
+    );
+}
+
+#[test]
+fn a_saved_failure_keeps_its_injected_faults_after_unrelated_edits() {
+    let scenario = r#"(name: "s", nodes: 5, protocol: BestEffortMulticast, workload: [(at: "1ms", node: 4, do: Multicast("a"))],
+        faults: [Pause(node: 1, at: "900ms", for: "1ms")], expect: ["eventually agreement within 1s"])"#;
+    assert_edits(
+        scenario,
+        "check s.ron --seeds 200 --chaos crashes --fail-fast",
+        &[
+            ("900ms", "901ms", false),
+            (r#""a""#, r#""b""#, false),
+            ("nodes: 5", "nodes: 6", false),
+            ("BestEffort", "Eager", true),
+        ],
+    );
+}

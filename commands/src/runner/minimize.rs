@@ -72,17 +72,14 @@ pub fn failures_dir(file: &str, name: &str) -> PathBuf {
 }
 
 /// Returns the path for a minimized scenario in `dir`. Adds a number to the name if necessary, so that a different
-/// scenario from an earlier search is not overwritten.
-pub fn failure_path(dir: &Path, property: &str, text: &str) -> PathBuf {
+/// scenario from an earlier search is not overwritten. `is_same` receives the text of an existing file.
+pub fn failure_path(dir: &Path, property: &str, is_same: impl Fn(String) -> bool) -> PathBuf {
     let words = failure_file_stem(property);
     let names = (1..).map(|number| match number {
         1 => format!("{words}.ron"),
         _ => format!("{words}-{number}.ron"),
     });
-    let is_free = |path: &PathBuf| {
-        !path.exists()
-            || fs::read_to_string(path).is_ok_and(|existing| existing.lines().eq(text.lines()))
-    };
+    let is_free = |path: &PathBuf| !path.exists() || fs::read_to_string(path).is_ok_and(&is_same);
     names
         .map(|name| dir.join(name))
         .find(is_free)
@@ -103,7 +100,13 @@ pub fn save_and_run(
         fs::create_dir_all(dir).map_err(|error| run_directory::error_with_path(dir, &error));
     let relative = base.map(|base| minimized.relative_to(loader, base));
     let text = relative.as_ref().unwrap_or(minimized).text_in(dir);
-    let path = failure_path(dir, &minimized.failure.property, &text);
+    // Different runs often shrink to the same scenario, which needs only one file.
+    let location = dir.join("failure.ron").display().to_string();
+    let resolve = |text| loader.parse(&location, text).map(|it| it.resolved_text());
+    let resolved = resolve(text.clone());
+    let path = failure_path(dir, &minimized.failure.property, |it| {
+        resolved.is_some() && resolve(it) == resolved
+    });
     let path_text = path.display().to_string();
     out.print(format_args!("{}\n", minimized.text_in(dir)));
     let write_result =

@@ -5,8 +5,8 @@ use std::{collections::BTreeSet, iter::empty};
 use foca::{AccumulatingRuntime, Codec, Identity, OwnedNotification, PostcardCodec, Timer};
 use rand::{SeedableRng, rngs::Xoshiro256PlusPlus as Rng};
 use stormglass::adapter::{Context, Log, StateMachine};
-use stormglass::prelude::*;
 use stormglass::detectors::DetectorEvent::{Restore, Suspect};
+use stormglass::prelude::*;
 
 mod settings;
 pub use settings::Foca;

@@ -2,8 +2,8 @@
 
 use foca::Config;
 use stormglass::adapter::{Packet, host};
-use stormglass::prelude::*;
 use stormglass::detectors::{Detector, EventuallyAccurate};
+use stormglass::prelude::*;
 
 use crate::Node;
 

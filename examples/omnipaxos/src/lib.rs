@@ -7,8 +7,8 @@ use omnipaxos::messages::sequence_paxos::{PaxosMessage, PaxosMsg};
 use omnipaxos::util::LogEntry;
 use serde::{Deserialize, Serialize};
 use stormglass::adapter::{Context, StateMachine};
-use stormglass::prelude::{NodeId, SimDuration, Text};
 use stormglass::consensus::replicated_log::{LogIndication, LogRequest};
+use stormglass::prelude::{NodeId, SimDuration, Text};
 
 mod known_bugs;
 mod session;

@@ -3,8 +3,8 @@
 use omnipaxos::util::FlexibleQuorum;
 use omnipaxos::{ClusterConfig, ServerConfig};
 use stormglass::adapter::{Packet, host};
-use stormglass::prelude::*;
 use stormglass::consensus::replicated_log::ReplicatedLog;
+use stormglass::prelude::*;
 
 use crate::{Instance, Node, Store, paxos_id};
 
@@ -104,10 +104,10 @@ impl ProtocolSpec for OmniPaxos {
     const INFO: ProtocolInfo = ProtocolInfo {
         fault_model: FaultModel::CrashRecovery,
         warning_marks: &[
-        "delta_snapshot",
-        "sync_after_stop_sign",
-        "promise_above_leader",
-    ],
+            "delta_snapshot",
+            "sync_after_stop_sign",
+            "promise_above_leader",
+        ],
         ..ProtocolInfo::new("OmniPaxos", "Omni-Paxos from omnipaxos 0.2")
     };
     type Port = ReplicatedLog<Text>;
@@ -119,12 +119,17 @@ impl ProtocolSpec for OmniPaxos {
         if self.flexible_quorum && tolerance.max_faulty > 1 {
             (tolerance.max_faulty, tolerance.rule) = (1, "a read quorum of n - 1");
         }
-tolerance.into()
+        tolerance.into()
     }
 
     /// Excludes the nodes that scenarios add or remove, because only members can propose commands.
     fn roles(&self) -> Roles {
-        match self.members { Some(count) => Roles::new("client").with("server", 0..1).with("server", count..u32::MAX), None => Roles::default() }
+        match self.members {
+            Some(count) => Roles::new("client")
+                .with("server", 0..1)
+                .with("server", count..u32::MAX),
+            None => Roles::default(),
+        }
     }
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {

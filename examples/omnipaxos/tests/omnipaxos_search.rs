@@ -24,7 +24,8 @@ fn search_finds_planted_bug() {
     let report = check("planted", "scenarios/cluster.ron")
         .set("protocol.workarounds", true)
         .set("protocol.bug", "SkipsSync")
-        .assert_fails().text;
+        .assert_fails()
+        .text;
     assert!(report.contains("had not synced"), "{report}");
 }
 
@@ -38,7 +39,8 @@ fn search_finds_delta_snapshot_bug() {
 fn search_passes_with_workarounds() {
     check("workarounds", "scenarios")
         .set("protocol.workarounds", true)
-        .vary_settings().seeds(300)
+        .vary_settings()
+        .seeds(300)
         .assert_passes();
 }
 

@@ -6,8 +6,8 @@ use protobuf::Message as _;
 use raft::prelude::*;
 use raft::{SnapshotStatus, StateRole};
 use stormglass::adapter::{Context, StateMachine};
-use stormglass::prelude::{NodeId, SimDuration, Text};
 use stormglass::consensus::replicated_log::{LogIndication, LogRequest};
+use stormglass::prelude::{NodeId, SimDuration, Text};
 
 mod settings;
 mod store;

@@ -2,9 +2,9 @@
 
 use raft::prelude::*;
 use stormglass::adapter::{Packet, host};
+use stormglass::consensus::replicated_log::{LogRequest, ReplicatedLog};
 use stormglass::determinism::LibcInterposer;
 use stormglass::prelude::*;
-use stormglass::consensus::replicated_log::{LogRequest, ReplicatedLog};
 
 use crate::{Node, raft_id};
 

@@ -9,18 +9,27 @@ fn check(scenario: &str) -> Check {
 
 #[test]
 fn options_other_than_batching_pass() {
-    check("scenarios/cluster.ron").vary_settings().set("protocol.batch_append", false).assert_passes();
+    check("scenarios/cluster.ron")
+        .vary_settings()
+        .set("protocol.batch_append", false)
+        .assert_passes();
 }
 
 #[test]
 fn sending_before_syncing_is_found() {
-    let report = check("scenarios/cluster.ron").variant("planted-bug").assert_fails().text;
+    let report = check("scenarios/cluster.ron")
+        .variant("planted-bug")
+        .assert_fails()
+        .text;
     assert!(report.contains("had not synced"), "{report}");
 }
 
 #[test]
 fn gap_in_batched_append_is_found() {
-    let report = check("scenarios/cluster.ron").variant("batch-append").assert_fails().text;
+    let report = check("scenarios/cluster.ron")
+        .variant("batch-append")
+        .assert_fails()
+        .text;
     assert!(report.contains("entries are not contiguous"), "{report}");
     assert!(!report.contains(" tick at "), "{report}");
 }
@@ -37,9 +46,21 @@ fn panic_of_a_removed_leader_is_found() {
 /// raft-rs samples its election timeouts from the operating system's entropy, which the interposer replaces.
 #[test]
 fn runs_repeat_exactly() {
-let output = std::process::Command::new(env!("CARGO_BIN_EXE_raft-rs-example")).args(["run", "scenarios/cluster.ron", "--seeds", "1000", "--check-determinism"]).output().unwrap();
-assert!(output.status.success(), "{output:?}");
-assert!(output.stdout.ends_with(b"1000 seeds passed\n"), "{output:?}");
+    let output = std::process::Command::new(env!("CARGO_BIN_EXE_raft-rs-example"))
+        .args([
+            "run",
+            "scenarios/cluster.ron",
+            "--seeds",
+            "1000",
+            "--check-determinism",
+        ])
+        .output()
+        .unwrap();
+    assert!(output.status.success(), "{output:?}");
+    assert!(
+        output.stdout.ends_with(b"1000 seeds passed\n"),
+        "{output:?}"
+    );
 }
 
 /// All nodes are killed, so the log must come from their files.

@@ -42,11 +42,13 @@ pub enum Indication {
 }
 
 impl PortSpec for Editor {
-type Operation = Request;
+    type Operation = Request;
 
     const SAMPLE_OPERATIONS: &[Variation] = &[Variation::of(&["Insert", "Delete", "Compact"])];
 
-fn request(operation: Request) -> Request { operation }
+    fn request(operation: Request) -> Request {
+        operation
+    }
 
     fn properties() -> Vec<PropertySpec<Self>> {
         vec![

@@ -13,7 +13,8 @@ use yrs_example::port::{Editor, Indication, Request};
 fn passes_if_updates_are_applied_in_order() {
     for name in ["editors", "late-joiner"] {
         search(name, &format!("scenarios/{name}.ron"))
-            .vary_settings().seeds(300)
+            .vary_settings()
+            .seeds(300)
             .set("protocol.reject_gaps", true)
             .assert_passes();
     }

@@ -1,114 +1,204 @@
 //! A saved failure as a set of changes to the scenario that was searched.
 //!
-//! The saved file is a complete scenario, so it always reproduces the failure. Its field `replaces` lists the fields
-//! that the search and the shrinker changed, with checksums of their original values. A later search applies only those
-//! changes to the current scenario, and skips each field that the user has edited since. For example, a failure that
-//! replaced `faults` and `links` is rerun with its own faults and with the user's new `links`.
-
-use std::collections::BTreeMap;
+//! A minimized scenario stands only for the scenario that it was shrunk from, because its reductions depend on each
+//! other. For example, shrinking renumbers the nodes in both the workload and the faults. A saved failure therefore also
+//! records the run before shrinking, in its field `found_in`: a seed, and the changes that the search made, such as the
+//! injected faults. After the user edits the scenario, those changes are applied to the edited version.
 
 use super::Scenario;
 use crate::syntax::fields::Fields;
 use crate::syntax::file::FileReference;
-use crate::syntax::forms::{Map, list};
+use crate::syntax::forms::{list, structure};
 use crate::syntax::resolved::RonValue;
-use crate::syntax::scalars::integer;
+use crate::syntax::scalars::{integer, text, to_unquoted_ron};
 
-/// The checksums of the original value of each changed field, by path. A list has one checksum per item.
-pub(crate) type ReplacedFields = BTreeMap<String, Vec<u32>>;
-
-/// The fields that select one run. They always come from the saved failure.
-const RUN_FIELDS: [&str; 2] = ["seed", "interleaving"];
-/// The fields that do not affect the run of a resolved scenario.
-const IGNORED_FIELDS: [&str; 4] = ["name", "about", "params", "trace"];
-/// The fields that a file without `replaces` is assumed to change.
-const ENVIRONMENT_FIELDS: [&str; 8] = [
-    "nodes", "names", "network", "timing", "workload", "faults", "expect", "stop",
+/// The fields that do not affect the runs of a search.
+const IGNORED_FIELDS: [&str; 7] = [
+    "name", "about", "seed", "trace", "measure", "sweep", "variants",
+];
+/// The fields that a file without `found_in` is assumed to change.
+const ENVIRONMENT_FIELDS: [&str; 10] = [
+    "seed",
+    "interleaving",
+    "nodes",
+    "names",
+    "network",
+    "timing",
+    "workload",
+    "faults",
+    "expect",
+    "stop",
 ];
 
-pub(super) fn parse_replaced_fields(f: &mut Fields<'_>) -> Option<ReplacedFields> {
-    let doc = "Written by `stormglass check`: the fields that a saved failure changed, with checksums of their original values";
-    let entries = f.optional("replaces", Map(list(integer(0..=u32::MAX))), doc)?;
-    Some(
-        entries
-            .into_iter()
-            .map(|(path, _, it)| (path, it))
-            .collect(),
-    )
+/// The run in which a search found a failure.
+#[derive(Clone, Debug)]
+pub(crate) struct OriginalRun {
+    /// The checksum of the scenario that was searched.
+    scenario: u32,
+    seed: u64,
+    changes: Vec<Change>,
+}
+
+/// Replaces the value of a field, or the last items of a list.
+#[derive(Clone, Debug)]
+struct Change {
+    path: String,
+    /// The checksums of the replaced values.
+    old: Vec<u32>,
+    /// The new values, in RON.
+    new: Vec<String>,
+}
+
+pub(super) fn parse_original_run(f: &mut Fields<'_>) -> Option<OriginalRun> {
+    let checksum = || integer(0..=u32::MAX);
+    let change = |f: &mut Fields<'_>| Change {
+        path: f.field("path", text(), "The field that the search changed"),
+        old: f.field("old", list(checksum()), "Checksums of the replaced values"),
+        new: f.field("new", list(text()), "The new values"),
+    };
+    let run = |f: &mut Fields<'_>| OriginalRun {
+        scenario: f.field("scenario", checksum(), "Checksum of the searched scenario"),
+        seed: f.field("seed", integer(0..=u64::MAX), "Seed of the run"),
+        changes: f.field(
+            "changes",
+            list(structure(change)),
+            "Changes that the search made",
+        ),
+    };
+    let doc = "Written by `stormglass check`: the run of a saved failure before shrinking";
+    f.optional("found_in", structure(run), doc)
 }
 
 impl Scenario {
-    /// Returns the value of `replaces` for this scenario, which was derived from `base`.
+    /// Returns the value of `found_in` for this run, which a search derived from `base`.
     pub(crate) fn changes_from(&self, base: &Scenario) -> RonValue {
         let mut changes = Vec::new();
-        for_each_difference(&mut base.tree(), &self.tree(), "", &mut |path, original| {
-            if !RUN_FIELDS.contains(&path) {
-                let sums = checksums(original)
-                    .into_iter()
-                    .map(|it| RonValue::Leaf(it.to_string()));
-                changes.push((path.to_owned(), RonValue::List(sums.collect())));
-            }
-            false
-        });
-        RonValue::Map(changes)
+        let base = base.searched_fields();
+        diff_fields(&base, &self.searched_fields(), "", &mut changes);
+        record(vec![
+            ("scenario", to_unquoted_ron(&checksum(&base))),
+            ("seed", to_unquoted_ron(&self.seed)),
+            ("changes", RonValue::List(changes)),
+        ])
     }
 
-    /// Returns `current` with the changes of this saved failure.
+    /// Returns the run that decides whether `current` still has this saved failure.
     pub(crate) fn applied_to(&self, current: &Scenario) -> RonValue {
         let (mut tree, saved) = (current.tree(), self.tree());
-        let Some(replaces) = &self.replaces else {
-            for name in RUN_FIELDS.into_iter().chain(ENVIRONMENT_FIELDS) {
-                copy_field(&mut tree, &saved, name);
+        let Some(original) = &self.found_in else {
+            for name in ENVIRONMENT_FIELDS {
+                match saved.field(name) {
+                    Some(value) => tree.set(name, value.clone()),
+                    None => tree.remove(name),
+                }
             }
             return tree;
         };
-        for_each_difference(&mut tree, &saved, "", &mut |path, value| {
-            let sums = checksums(value);
-            // An added item does not make the failure obsolete, but a changed or removed one can be the fix.
-            let is_unedited = |original: &Vec<u32>| original.iter().all(|it| sums.contains(it));
-            RUN_FIELDS.contains(&path) || replaces.get(path).is_some_and(is_unedited)
-        });
+        if original.scenario == checksum(&current.searched_fields()) {
+            return saved;
+        }
+        tree.set("seed", to_unquoted_ron(&original.seed));
+        for change in &original.changes {
+            change.apply(&mut tree, &saved);
+        }
+        tree
+    }
+
+    fn searched_fields(&self) -> RonValue {
+        let mut tree = self.tree();
+        for name in IGNORED_FIELDS {
+            tree.remove(name);
+        }
         tree
     }
 }
 
-/// Calls `visit` with the path and the value in `tree` of each field that differs in `other`. Copies the field from
-/// `other` if `visit` returns true. Returns false if the two values are not structs of the same kind.
-fn for_each_difference(
-    tree: &mut RonValue,
-    other: &RonValue,
-    prefix: &str,
-    visit: &mut dyn FnMut(&str, Option<&RonValue>) -> bool,
-) -> bool {
-    let mut names: Vec<&'static str> = match (tree.resolved(), other.resolved()) {
-        (RonValue::Struct(a, left), RonValue::Struct(b, right)) if a == b || prefix.is_empty() => {
-            left.iter().chain(right).map(|(name, _)| *name).collect()
+impl Change {
+    /// Returns `None` without a change if the user has edited a replaced value, because that edit can be the fix.
+    fn apply(&self, tree: &mut RonValue, saved: &RonValue) -> Option<()> {
+        let mut parents = self.path.split('.');
+        let name = parents.next_back()?;
+        let parent = parents.clone().try_fold(tree, RonValue::field_mut)?;
+        if parent.field(name).is_none() {
+            // An unset optional field is not in the tree. The minimized scenario has it if the failure needs it.
+            let fields = fields(parents.try_fold(saved, RonValue::field)?);
+            parent.set(fields.iter().find(|it| it.0 == name)?.0, unset());
         }
-        _ => return false,
-    };
-    names.sort();
-    names.dedup();
-    for name in names {
-        let path = format!("{prefix}{name}");
-        if IGNORED_FIELDS.contains(&&*path)
-            || tree.field(name).map(canonical) == other.field(name).map(canonical)
-        {
-            continue;
+        let field = parent.field_mut(name)?;
+        let mut values = values(field);
+        for old in &self.old {
+            values.remove(values.iter().rposition(|it| checksum(it) == *old)?);
         }
-        let both = tree.field_mut(name).zip(other.field(name));
-        let is_nested =
-            both.is_some_and(|(a, b)| for_each_difference(a, b, &format!("{path}."), visit));
-        if !is_nested && visit(&path, tree.field(name)) {
-            copy_field(tree, other, name);
-        }
+        values.extend(self.new.iter().cloned().map(RonValue::Leaf));
+        *field = match is_list(field) {
+            true => RonValue::List(values),
+            false => values.pop()?,
+        };
+        Some(())
     }
-    true
 }
 
-fn copy_field(tree: &mut RonValue, from: &RonValue, name: &'static str) {
-    match from.field(name) {
-        Some(value) => tree.set(name, value.clone()),
-        None => tree.remove(name),
+/// Appends a change for each field of the struct `run` that differs from `base`.
+fn diff_fields(base: &RonValue, run: &RonValue, prefix: &str, changes: &mut Vec<RonValue>) {
+    let unset = unset();
+    for (name, new) in fields(run) {
+        let old = base.field(name).unwrap_or(&unset);
+        if canonical(old) == canonical(new) || new.is_default() && old.is_default() {
+            continue;
+        }
+        let path = format!("{prefix}{name}");
+        if let (RonValue::Struct(a, _), RonValue::Struct(b, _)) = (old.resolved(), new.resolved())
+            && a == b
+        {
+            diff_fields(old, new, &format!("{path}."), changes);
+            continue;
+        }
+        let new = if is_list(old) {
+            values(new)
+        } else {
+            vec![new.clone()]
+        };
+        let old = values(old);
+        let pairs = old.iter().zip(&new);
+        let kept = pairs
+            .take_while(|(a, b)| canonical(a) == canonical(b))
+            .count();
+        let old = old[kept..].iter().map(|it| to_unquoted_ron(&checksum(it)));
+        let new = new[kept..]
+            .iter()
+            .map(|it| RonValue::text(&it.without_defaults().to_line()));
+        changes.push(record(vec![
+            ("path", RonValue::text(&path)),
+            ("old", RonValue::List(old.collect())),
+            ("new", RonValue::List(new.collect())),
+        ]));
+    }
+}
+
+fn record(fields: Vec<(&'static str, RonValue)>) -> RonValue {
+    RonValue::Struct(String::new(), fields)
+}
+
+fn unset() -> RonValue {
+    RonValue::Default(Box::new(RonValue::Leaf(String::new())))
+}
+
+fn fields(value: &RonValue) -> &[(&'static str, RonValue)] {
+    match value.resolved() {
+        RonValue::Struct(_, fields) => fields,
+        _ => &[],
+    }
+}
+
+fn is_list(value: &RonValue) -> bool {
+    matches!(value.resolved(), RonValue::List(_))
+}
+
+/// Returns the items of a list, or any other value as the only item.
+fn values(value: &RonValue) -> Vec<RonValue> {
+    match value.resolved() {
+        RonValue::List(items) => items.clone(),
+        _ => vec![value.clone()],
     }
 }
 
@@ -116,14 +206,10 @@ fn canonical(value: &RonValue) -> String {
     value.map_file_names(&FileReference::content_hash).to_line()
 }
 
-/// An omitted field has the checksum 0, so that stating its default counts as an edit.
-fn checksums(value: Option<&RonValue>) -> Vec<u32> {
-    let checksum = |value| crc32fast::hash(canonical(value).as_bytes());
-    match value {
-        Some(list) if matches!(list.resolved(), RonValue::List(_)) => {
-            list.children().map(checksum).collect()
-        }
-        Some(value) if !value.is_default() => vec![checksum(value)],
-        _ => vec![0],
+/// Defaults are left out, so stating a default counts as an edit, and adding a setting to a protocol does not.
+fn checksum(value: &RonValue) -> u32 {
+    match value.is_default() {
+        true => 0,
+        false => crc32fast::hash(canonical(&value.without_defaults()).as_bytes()),
     }
 }

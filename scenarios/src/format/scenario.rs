@@ -13,8 +13,7 @@ use kernel::property::Metric;
 use kernel::protocol_spec::FaultAssumptions;
 use kernel::time::SimDuration;
 
-use super::changes::ReplacedFields;
-use super::changes::parse_replaced_fields;
+use super::changes::{OriginalRun, parse_original_run};
 use super::chaos::ChaosSettings;
 use super::churn::check_activation_limit;
 use super::entry::{ConfiguredProtocol, MetricInfo, RegistryEntry};
@@ -110,8 +109,8 @@ pub struct Scenario {
     pub measure: Vec<String>,
     /// The source locations of fields that a report may refer to.
     pub spans: FieldSpans,
-    /// In a saved failure, the fields in which it differs from the scenario that was searched.
-    pub(crate) replaces: Option<ReplacedFields>,
+    /// In a saved failure, the run before shrinking.
+    pub(crate) found_in: Option<OriginalRun>,
     /// The scenario as it was parsed. [`Scenario::tree`] adds the later changes of the other fields.
     pub(crate) parsed: Option<Arc<Parsed>>,
 }
@@ -439,7 +438,7 @@ pub(super) fn parse_scenario(
     let notation = FieldType::required("map of named overrides").or("{}");
     let doc = "Named variants of this scenario, each with the fields that it overrides. `set: {\"path\": value}` works like `--set`.";
     f.take("variants", notation, doc);
-    let replaces = parse_replaced_fields(f);
+    let found_in = parse_original_run(f);
     let parsed = Scenario {
         name,
         description,
@@ -472,7 +471,7 @@ pub(super) fn parse_scenario(
         sweep,
         measure: Vec::new(),
         spans,
-        replaces,
+        found_in,
         parsed: None,
     };
     // An interleaving issues requests regardless of their times.

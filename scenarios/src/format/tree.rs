@@ -22,7 +22,7 @@ pub(crate) struct Parsed {
 
 impl Scenario {
     pub(super) fn set_parsed(&mut self, mut tree: RonValue) {
-        tree.remove("replaces");
+        tree.remove("found_in");
         self.parsed = Some(Arc::new(Parsed {
             tree,
             seed: self.seed,

@@ -439,5 +439,6 @@ fn confirm(
         is_minimal: true,
         failure,
         tree: tree.without_defaults(),
+        original: tree,
     })
 }

@@ -29,8 +29,12 @@ mod settings;
 mod shrink;
 mod storm;
 
+use std::path::Path;
+
+use crate::format::AssertionClass;
 use crate::format::{Overrides, RegistryEntry, Scenario, Sources, read, read_tree};
 use crate::run::Verdict;
+use crate::run::{AssertionResult, AssertionStatus, Run};
 use crate::syntax::resolved::RonValue;
 use shrink::run_without_explanations;
 
@@ -64,26 +68,61 @@ impl ScenarioLoader<'_> {
         path: &str,
         text: String,
     ) -> Option<Verdict> {
-        let mut sources = self.sources.clone();
-        let file = sources.add(path, text);
-        let saved = read(&sources, file, &Overrides::default(), self.registry).scenario?;
-        let mut tree = saved.applied_to(current);
+        let saved = self.parse(path, text)?;
+        // The tree can refer to files from both locations.
+        let directory = Path::new(self.path)
+            .parent()
+            .filter(|it| it.is_dir())
+            .unwrap_or(Path::new("."));
+        let mut tree = saved
+            .applied_to(current)
+            .map_file_names(&|file| file.path_from(directory));
         let mut scenario = self.read(&tree).or_else(|| {
             // A fix can require more nodes than the minimized scenario has.
             tree.set("nodes", RonValue::Leaf(current.nodes.to_string()));
             self.read(&tree)
         })?;
-        let verdict = run_without_explanations(&scenario, false).verdict;
+        // The other assertions may not apply to this run, which has additional faults or a smaller workload.
+        let subjects = run_without_explanations(&saved, false).assertions;
+        let decide =
+            |scenario: &Scenario| verdict_on(&run_without_explanations(scenario, false), &subjects);
+        let verdict = decide(&scenario);
         if verdict != Verdict::Inconclusive {
             return Some(verdict);
         }
         // The saved run stops right after its violation, which can be too early to decide anything else.
         scenario.stop.at = scenario.stop.at.saturating_add(current.stop.at);
-        Some(run_without_explanations(&scenario, false).verdict)
+        Some(decide(&scenario))
+    }
+
+    /// Parses the `text` of the file at `path`. Returns `None` if it is invalid.
+    #[must_use]
+    pub fn parse(&self, path: &str, text: String) -> Option<Scenario> {
+        let mut sources = self.sources.clone();
+        let file = sources.add(path, text);
+        read(&sources, file, &Overrides::default(), self.registry).scenario
     }
 
     /// Parses a scenario from its syntax tree. Returns `None` if it is invalid.
     fn read(&self, tree: &RonValue) -> Option<Scenario> {
         read_tree(self.sources, self.path, tree, self.registry)
+    }
+}
+
+/// Returns the verdict of a run on only the properties and metrics that `subjects` assert.
+fn verdict_on(run: &Run, subjects: &[AssertionResult]) -> Verdict {
+    let is_relevant = |result: &&AssertionResult| {
+        let is_goal = result.class == AssertionClass::Sometimes || result.expects_violation;
+        !is_goal && subjects.iter().any(|it| it.subject == result.subject)
+    };
+    let mut results = run.assertions.iter().filter(is_relevant);
+    if run.panicked.is_some() {
+        run.verdict
+    } else if results.clone().any(AssertionResult::is_violation) {
+        Verdict::Fail
+    } else if run.verdict != Verdict::Pass && results.any(|it| it.status != AssertionStatus::Held) {
+        Verdict::Inconclusive
+    } else {
+        Verdict::Pass
     }
 }

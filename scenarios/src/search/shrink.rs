@@ -56,6 +56,8 @@ pub struct MinimizedScenario {
     /// The failure that the scenario reproduces.
     pub failure: Failure,
     pub(super) tree: RonValue,
+    /// The run before shrinking.
+    pub(super) original: RonValue,
 }
 
 impl MinimizedScenario {
@@ -80,12 +82,12 @@ impl MinimizedScenario {
             .text()
     }
 
-    /// Returns a copy that records its changes to `base`, for [`ScenarioLoader::rerun_saved_failure`].
+    /// Returns a copy that records the original run as changes to `base`, for [`ScenarioLoader::rerun_saved_failure`].
     #[must_use]
     pub fn relative_to(&self, loader: ScenarioLoader<'_>, base: &Scenario) -> MinimizedScenario {
         let mut tree = self.tree.clone();
-        if let Some(scenario) = loader.read(&tree) {
-            tree.set("replaces", scenario.changes_from(base));
+        if let Some(scenario) = loader.read(&self.original) {
+            tree.set("found_in", scenario.changes_from(base));
         }
         self.with_tree(tree)
     }
@@ -94,6 +96,7 @@ impl MinimizedScenario {
         MinimizedScenario {
             failure: self.failure.clone(),
             tree,
+            original: self.original.clone(),
             ..*self
         }
     }
@@ -208,6 +211,7 @@ pub fn shrink(
         is_minimal: !shrinker.is_stopped && shrinker.runs < runs_max,
         failure: failure.clone(),
         tree: tree.without_defaults(),
+        original: scenario.tree(),
     }
 }
 

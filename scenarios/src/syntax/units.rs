@@ -57,7 +57,11 @@ pub(crate) fn invalid_duration_diagnostic(
                 edits,
             )
         }
-        ParseDurationError::UnknownUnit => {
+        ParseDurationError::UnknownUnit if ["..", "-", " to "].iter().any(|it| text.contains(it)) => {
+ Diagnostic::error(Code::S111, span, "expected one duration, not a range")
+ .note(r#"write a random delay as `Uniform(min: "1ms", max: "5ms")`, and a random time as `between: ("1ms", "5ms")`"#)
+}
+ParseDurationError::UnknownUnit => {
             let unit = text
                 .trim_start_matches(|c: char| c.is_ascii_digit() || matches!(c, '.' | '_' | ' '));
             let diagnostic = Diagnostic::error(Code::S111, span, error.to_string())

@@ -6,10 +6,10 @@ use std::ops::ControlFlow;
 use std::process::Command;
 
 use clap::ValueEnum;
-use serde::{Deserialize, Serialize};
+use engine::sim::{Bounds, ExplorationEnd, Setup, Sim};
 use kernel::invariant::{Invariant, NodeView};
 use kernel::prelude::*;
-use engine::sim::{Bounds, ExplorationEnd, Setup, Sim};
+use serde::{Deserialize, Serialize};
 use stateright::actor::{Actor, ActorModel, Id, Network, Out};
 use stateright::{Checker, Expectation, Model as _};
 

@@ -3,16 +3,16 @@
 
 use std::fmt;
 
-use consensus::raft::{Raft, ReadMode, Settings};
-use gossip::{Fanout, Push};
 use base::link::AssumedLink;
-use multicast::property::{Guarantees, checker};
-use multicast::{Basic, Eager, Multicast, MulticastPort, Originator};
+use consensus::raft::{Raft, ReadMode, Settings};
 use consensus::replicated_log::LogRequest;
-use serde::{Deserialize, Serialize};
+use engine::sim::{Action, Fault, FaultDuration, Job, Repeat, Setup, Sim, Trigger};
+use gossip::{Fanout, Push};
 use kernel::prelude::*;
 use kernel::random::{Delay, Sampler};
-use engine::sim::{Action, Fault, FaultDuration, Job, Repeat, Setup, Sim, Trigger};
+use multicast::property::{Guarantees, checker};
+use multicast::{Basic, Eager, Multicast, MulticastPort, Originator};
+use serde::{Deserialize, Serialize};
 
 use crate::measure::{RunStats, Sample, measure};
 use crate::random::Exponential;

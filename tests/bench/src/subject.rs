@@ -1,8 +1,8 @@
 //! The implementations that the benchmark compares.
 
 use clap::ValueEnum;
-use serde::Serialize;
 use engine::sim::EventQueue;
+use serde::Serialize;
 
 use crate::bare::{self, Heap};
 use crate::measure::Sample;

@@ -3,16 +3,19 @@
 use std::marker::PhantomData;
 use std::sync::LazyLock;
 
-use scenarios::format::{Diagnostic, DiagnosticStyle, Sources, render_diagnostic, render_diagnostic_json, render_diagnostic_line};
-use scenarios::registry::{Registry, RegistryEntry};
+use consensus::replicated_log::ReplicatedLog;
+use consensus::{Consensus, Uniform};
 use kernel::prelude::*;
 use kernel::text::Text;
-use consensus::{Consensus, Uniform};
+use messaging::publish_subscribe::PubSubCluster;
 use messaging::{Messaging, MessagingCluster};
 use multicast::MulticastPort;
-use messaging::publish_subscribe::PubSubCluster;
-use consensus::replicated_log::ReplicatedLog;
 use rpc::{ExampleServices, Rpc};
+use scenarios::format::{
+    Diagnostic, DiagnosticStyle, Sources, render_diagnostic, render_diagnostic_json,
+    render_diagnostic_line,
+};
+use scenarios::registry::{Registry, RegistryEntry};
 
 /// Defines a protocol for each name and port, and returns a registry with all of them.
 macro_rules! stubs {
@@ -81,7 +84,10 @@ pub fn render(sources: &Sources, problems: &[Diagnostic]) {
 struct Idle<P>(PhantomData<fn() -> P>);
 
 impl<P: Port> Protocol for Idle<P> {
-type Offers = P; type Needs = Link<u32, FairLoss>; type Timer = Never; type Disk = ();
+    type Offers = P;
+    type Needs = Link<u32, FairLoss>;
+    type Timer = Never;
+    type Disk = ();
 
-fn on(&mut self, _: Event<Self>, _: &mut impl Effects<Self>) {}
+    fn on(&mut self, _: Event<Self>, _: &mut impl Effects<Self>) {}
 }

@@ -5,10 +5,10 @@
 use std::path::Path;
 use std::sync::LazyLock;
 
-use libfuzzer_sys::arbitrary::{Result, Unstructured};
-use libfuzzer_sys::fuzz_target;
 use kernel::id::NodeId;
 use kernel::time::{SimDuration, SimTime};
+use libfuzzer_sys::arbitrary::{Result, Unstructured};
+use libfuzzer_sys::fuzz_target;
 use udp::peers::Peers;
 use udp::wire::{Cluster, Decoder, Encoder, Message, Recipients, TAG_LEN, WireLimits};
 

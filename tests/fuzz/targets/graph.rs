@@ -3,10 +3,10 @@
 #![no_main]
 
 use harness::{REGISTRY, render};
+use kernel::time::SimDuration;
 use libfuzzer_sys::fuzz_target;
 use scenarios::format::{Overrides, Sources, read};
 use scenarios::overlay::read_file;
-use kernel::time::SimDuration;
 
 /// A scenario that loads the fuzz input both as a latency table and as a network trace. The parsers for these formats
 /// are reachable only through a scenario.

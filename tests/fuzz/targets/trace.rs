@@ -4,9 +4,9 @@
 
 use std::{env, fs, process};
 
+use engine::trace::{Trace, TraceEvent, causes, text};
 use libfuzzer_sys::fuzz_target;
 use scenarios::storage::trace::{LoadedTrace, TraceReader, TraceWriter};
-use engine::trace::{Trace, TraceEvent, causes, text};
 use viz::export::{csv, dot, jsonl, mermaid, otlp, pcapng, perfetto, shiviz};
 
 /// Length of a frame header: the body's length, the checksum of that length, and the body's checksum.

@@ -267,7 +267,9 @@ fn save_failures(dir: &Path, result: &mut ScenarioResult) -> Result<(), Error> {
     );
     for failure in &mut result.failures {
         if let Some(minimized) = &mut failure.minimized {
-            let path = failure_path(&dir, &minimized.failure.property, &minimized.scenario);
+            let path = failure_path(&dir, &minimized.failure.property, |it| {
+                it.lines().eq(minimized.scenario.lines())
+            });
             fs::create_dir_all(&dir).map_err(|error| Error::file(&dir, error))?;
             write_atomically(&path, minimized.scenario.as_bytes()).map_err(Error::io)?;
             minimized.file = Some(path.display().to_string());

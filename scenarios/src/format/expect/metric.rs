@@ -270,7 +270,9 @@ impl AssertionParser<'_> {
                 let diagnostic = Diagnostic::error(Code::S132, self.source_span(range), title)
                     .label("expected `always`, `eventually` or `sometimes`");
                 let diagnostic = diagnostic.suggest(name, ["always", "eventually", "sometimes"]);
-                diagnostic.note(SYNTAX_NOTE)
+                diagnostic
+                    .note(SYNTAX_NOTE)
+                    .note("a statistic takes its metric in parentheses, as in `p99(METRIC)`")
             } else {
                 let mut names: Vec<_> = self
                     .vocabulary
