@@ -21,7 +21,6 @@ use ron::Options;
 use ron::extensions::Extensions;
 use ron::ser::PrettyConfig;
 
-pub use base;
 pub use builtin::builtin_registry;
 pub use builtin::families::*;
 pub use commands::main;

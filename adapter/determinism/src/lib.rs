@@ -1,6 +1,6 @@
 //! Makes `thread_rng`, `HashMap` order, `Instant` and `SystemTime` deterministic in hosted third-party code.
 //!
-//! Add this line to the protocol's `impl ProtocolSpec`:
+//! Add this method to the protocol's `impl ProtocolSpec`:
 //!
 //! ```
 //! # use determinism::LibcInterposer;

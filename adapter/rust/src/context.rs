@@ -131,7 +131,7 @@ impl<M: StateMachine> Context<M> {
         self.state().env.log.push(line.into());
     }
 
-    /// Sets the current value of a gauge that [`ProtocolSpec::GAUGES`] declares.
+    /// Sets the current value of a gauge that [`ProtocolInfo::gauges`] declares.
     pub fn gauge(&self, name: &'static str, value: u64) {
         self.emit(Output::Gauge(name, value));
     }

@@ -491,3 +491,53 @@ fn a_saved_failure_keeps_its_injected_faults_after_unrelated_edits() {
         ],
     );
 }
+
+#[test]
+fn a_saved_failure_that_no_longer_applies_is_skipped() {
+    let scenario = r#"(name: "s", nodes: 3, protocol: BestEffortMulticast, links: Assumed(Reliable), network: (latency: "1ms"), faults: [],
+        workload: [(at: "1ms", node: 0, do: Multicast("a")), (at: "99ms", node: 0, do: Multicast("b"))], expect: ["ASSERTION"])"#;
+    let (agreement, chaos) = (
+        "eventually agreement within 1s",
+        "check s.ron --fail-fast --chaos crashes",
+    );
+    for (assertion, search, edit, status) in [
+        (
+            agreement,
+            "check s.ron --fail-fast --set faults=[Chaos()]",
+            "faults=[Chaos(except:[Clocks])]",
+            "edit of `faults`",
+        ),
+        (agreement, chaos, "faults=[Chaos()]", "still fails"),
+        (
+            agreement,
+            chaos,
+            r#"expect=["messages>0"]"#,
+            "does not have its assertion",
+        ),
+        (
+            "always fifo_order",
+            "explore s.ron",
+            "network.fifo=true",
+            "edit of `network`",
+        ),
+        (
+            "always fifo_order",
+            "explore s.ron",
+            r#"stop.at="9s""#,
+            "still fails",
+        ),
+    ] {
+        let directory = temp_dir();
+        fs::write(
+            directory.path().join("s.ron"),
+            scenario.replace("ASSERTION", assertion),
+        )
+        .expect("writing the file should succeed");
+        assert_command(&directory, search, 1, "minimized");
+        let (text, _) = run_combined(
+            directory.path(),
+            &["check", "s.ron", "--seeds", "1", "--set", edit],
+        );
+        assert!(text.contains(status), "{edit}: {text}");
+    }
+}

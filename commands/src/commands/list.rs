@@ -31,7 +31,7 @@ pub enum Category {
     #[value(alias = "protocol")]
     Protocols,
     /// Properties and their definitions
-    #[value(alias = "property")]
+    #[value(aliases = ["property", "assertions"])]
     Properties,
     /// Link layers between the protocol and the network
     #[value(alias = "link")]

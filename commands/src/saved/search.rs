@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use scenarios::search::{Failure, SearchReport};
+use scenarios::search::{Failure, SearchReport, SkipReason};
 use serde::{Deserialize, Serialize};
 
 use crate::exit::Exit;
@@ -59,18 +59,25 @@ pub struct ScenarioResult {
 pub struct KnownFailure {
     pub file: String,
     pub verdict: Exit,
+    /// Set if the failure was not checked. It then does not fail the search.
+    pub skipped: Option<SkipReason>,
 }
 
 impl KnownFailure {
     /// Describes the verdict, as in `still fails`.
-    pub const fn status(&self) -> &'static str {
-        match self.verdict {
+    pub fn status(&self) -> String {
+        if let Some(SkipReason::Edited(field)) = &self.skipped {
+            return format!("was skipped: it conflicts with an edit of `{field}`");
+        }
+        let status = match self.verdict {
+            _ if self.skipped.is_some() => "was skipped: the scenario does not have its assertion",
             Exit::Success => "passes now",
             Exit::Usage => "is no longer valid",
             Exit::Io => "cannot be read",
             Exit::Inconclusive => "is inconclusive now",
             _ => "still fails",
-        }
+        };
+        status.to_owned()
     }
 }
 

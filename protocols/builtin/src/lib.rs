@@ -121,6 +121,7 @@ pub fn external_registry() -> Registry {
 
 /// The enabled families.
 pub mod families {
+    pub use base;
     #[cfg(feature = "consensus")]
     pub use consensus;
     #[cfg(feature = "coordination")]

@@ -74,7 +74,18 @@ impl Scenario {
     pub(crate) fn changes_from(&self, base: &Scenario) -> RonValue {
         let mut changes = Vec::new();
         let base = base.searched_fields();
-        diff_fields(&base, &self.searched_fields(), "", &mut changes);
+        let mut run = self.searched_fields();
+        let schedule = |tree: &RonValue| tree.field("interleaving").map(canonical);
+        if let Some(network) = base
+            .field("network")
+            .filter(|_| schedule(&run) != schedule(&base))
+        {
+            // An explicit schedule bypasses the network, so it conflicts with any edit of the network.
+            let new = run.field("network").unwrap_or(network);
+            changes.push(change("network", &values(network), &values(new)));
+            run.remove("network");
+        }
+        diff_fields(&base, &run, "", &mut changes);
         record(vec![
             ("scenario", to_unquoted_ron(&checksum(&base))),
             ("seed", to_unquoted_ron(&self.seed)),
@@ -83,7 +94,10 @@ impl Scenario {
     }
 
     /// Returns the run that decides whether `current` still has this saved failure.
-    pub(crate) fn applied_to(&self, current: &Scenario) -> RonValue {
+    ///
+    /// # Errors
+    /// Returns the path of a field that both the search and the user have changed.
+    pub(crate) fn applied_to(&self, current: &Scenario) -> Result<RonValue, &str> {
         let (mut tree, saved) = (current.tree(), self.tree());
         let Some(original) = &self.found_in else {
             for name in ENVIRONMENT_FIELDS {
@@ -92,16 +106,19 @@ impl Scenario {
                     None => tree.remove(name),
                 }
             }
-            return tree;
+            return Ok(tree);
         };
         if original.scenario == checksum(&current.searched_fields()) {
-            return saved;
+            return Ok(saved);
         }
         tree.set("seed", to_unquoted_ron(&original.seed));
         for change in &original.changes {
-            change.apply(&mut tree, &saved);
+            // The user's limits can replace those of the search, because they do not change the events.
+            if change.apply(&mut tree, &saved).is_none() && !change.path.starts_with("stop.") {
+                return Err(&change.path);
+            }
         }
-        tree
+        Ok(tree)
     }
 
     fn searched_fields(&self) -> RonValue {
@@ -129,6 +146,8 @@ impl Change {
         for old in &self.old {
             values.remove(values.iter().rposition(|it| checksum(it) == *old)?);
         }
+        // The injected faults take the place of a `Chaos` entry that was added later.
+        values.retain(|it| !matches!(it.resolved(), RonValue::Struct(name, _) if name == "Chaos"));
         values.extend(self.new.iter().cloned().map(RonValue::Leaf));
         *field = match is_list(field) {
             true => RonValue::List(values),
@@ -163,16 +182,20 @@ fn diff_fields(base: &RonValue, run: &RonValue, prefix: &str, changes: &mut Vec<
         let kept = pairs
             .take_while(|(a, b)| canonical(a) == canonical(b))
             .count();
-        let old = old[kept..].iter().map(|it| to_unquoted_ron(&checksum(it)));
-        let new = new[kept..]
-            .iter()
-            .map(|it| RonValue::text(&it.without_defaults().to_line()));
-        changes.push(record(vec![
-            ("path", RonValue::text(&path)),
-            ("old", RonValue::List(old.collect())),
-            ("new", RonValue::List(new.collect())),
-        ]));
+        changes.push(change(&path, &old[kept..], &new[kept..]));
     }
+}
+
+fn change(path: &str, old: &[RonValue], new: &[RonValue]) -> RonValue {
+    let old = old.iter().map(|it| to_unquoted_ron(&checksum(it)));
+    let new = new
+        .iter()
+        .map(|it| RonValue::text(&it.without_defaults().to_line()));
+    record(vec![
+        ("path", RonValue::text(path)),
+        ("old", RonValue::List(old.collect())),
+        ("new", RonValue::List(new.collect())),
+    ])
 }
 
 fn record(fields: Vec<(&'static str, RonValue)>) -> RonValue {

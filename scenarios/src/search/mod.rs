@@ -31,6 +31,8 @@ mod storm;
 
 use std::path::Path;
 
+use serde::{Deserialize, Serialize};
+
 use crate::format::AssertionClass;
 use crate::format::{Overrides, RegistryEntry, Scenario, Sources, read, read_tree};
 use crate::run::Verdict;
@@ -46,6 +48,16 @@ pub use report::{FailureGroup, Goal, InconclusiveReason, Occurrences, SearchRepo
 pub use runner::{Search, Trial};
 pub use seeds::SearchSeeds;
 pub use shrink::{MinimizedScenario, ProgressCallback, shrink, shrink_to_smallest};
+
+/// The reason why a saved failure does not apply to the current scenario.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum SkipReason {
+    /// The user edited this field, which the search had replaced.
+    Edited(String),
+    /// The scenario does not assert the property or metric that failed.
+    NotAsserted,
+}
 
 /// The context needed to parse a modified scenario.
 #[derive(Clone, Copy)]
@@ -67,16 +79,17 @@ impl ScenarioLoader<'_> {
         current: &Scenario,
         path: &str,
         text: String,
-    ) -> Option<Verdict> {
+    ) -> Option<Result<Verdict, SkipReason>> {
         let saved = self.parse(path, text)?;
         // The tree can refer to files from both locations.
         let directory = Path::new(self.path)
             .parent()
             .filter(|it| it.is_dir())
             .unwrap_or(Path::new("."));
-        let mut tree = saved
-            .applied_to(current)
-            .map_file_names(&|file| file.path_from(directory));
+        let mut tree = match saved.applied_to(current) {
+            Ok(tree) => tree.map_file_names(&|file| file.path_from(directory)),
+            Err(field) => return Some(Err(SkipReason::Edited(field.to_owned()))),
+        };
         let mut scenario = self.read(&tree).or_else(|| {
             // A fix can require more nodes than the minimized scenario has.
             tree.set("nodes", RonValue::Leaf(current.nodes.to_string()));
@@ -87,7 +100,7 @@ impl ScenarioLoader<'_> {
         let decide =
             |scenario: &Scenario| verdict_on(&run_without_explanations(scenario, false), &subjects);
         let verdict = decide(&scenario);
-        if verdict != Verdict::Inconclusive {
+        if verdict != Ok(Verdict::Inconclusive) {
             return Some(verdict);
         }
         // The saved run stops right after its violation, which can be too early to decide anything else.
@@ -110,19 +123,21 @@ impl ScenarioLoader<'_> {
 }
 
 /// Returns the verdict of a run on only the properties and metrics that `subjects` assert.
-fn verdict_on(run: &Run, subjects: &[AssertionResult]) -> Verdict {
+fn verdict_on(run: &Run, subjects: &[AssertionResult]) -> Result<Verdict, SkipReason> {
     let is_relevant = |result: &&AssertionResult| {
         let is_goal = result.class == AssertionClass::Sometimes || result.expects_violation;
         !is_goal && subjects.iter().any(|it| it.subject == result.subject)
     };
     let mut results = run.assertions.iter().filter(is_relevant);
-    if run.panicked.is_some() {
+    Ok(if run.panicked.is_some() {
         run.verdict
+    } else if !subjects.is_empty() && results.clone().next().is_none() {
+        return Err(SkipReason::NotAsserted);
     } else if results.clone().any(AssertionResult::is_violation) {
         Verdict::Fail
     } else if run.verdict != Verdict::Pass && results.any(|it| it.status != AssertionStatus::Held) {
         Verdict::Inconclusive
     } else {
         Verdict::Pass
-    }
+    })
 }

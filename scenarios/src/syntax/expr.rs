@@ -101,6 +101,10 @@ pub(crate) fn evaluate(
             let message = "comparisons cannot be chained: write `a < b and b < c`".to_owned();
             Err(ExprError::Invalid(range, message))
         }
+        Some((Token::Name("if" | "when"), range)) => Err(ExprError::Invalid(
+            range,
+            "the condition of an assertion starts with `where`".to_owned(),
+        )),
         Some((_, range)) => Err(ExprError::Invalid(
             range,
             "unexpected token after the expression".to_owned(),

@@ -456,6 +456,11 @@ impl<'r> Fields<'r> {
                 let path = self.child_path(field);
                 let expected = if names.contains(&"") {
                     "a struct, `( .. )`".to_owned()
+                } else if names.contains(&shorthand) {
+                    format!(
+                        "a quoted value with a unit, or one of {}",
+                        join_names(names)
+                    )
                 } else {
                     format!("one of {}", join_names(names))
                 };

@@ -31,7 +31,8 @@ pub fn closest_match<'a>(
         return None;
     }
     let candidates: Vec<&str> = candidates.into_iter().collect();
-    if let Some((new, _)) = renamed(name, &candidates) {
+    let stem = name.trim_end_matches("_at").trim_end_matches("_time");
+    if let Some((new, _)) = renamed(name, &candidates).or_else(|| renamed(stem, &candidates)) {
         return Some(new);
     }
     let lower = name.to_lowercase().replace("broadcast", "multicast");

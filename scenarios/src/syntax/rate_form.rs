@@ -3,7 +3,7 @@
 use super::amount::Dimension;
 use super::diagnostic::{Code, Diagnostic};
 use super::forms::Leaf;
-use super::message_text::{closest_match, sanitize_input};
+use super::message_text::sanitize_input;
 use super::rate::{RATE_UNITS, Rate, RateError};
 use super::raw::ShallowValue;
 use super::scalars::to_quoted_ron;
@@ -73,11 +73,11 @@ fn invalid_rate_diagnostic(
                 None => format!("{unit}/s"),
             };
             let matches_ignoring_case = |known: &&str| known.eq_ignore_ascii_case(&normalized);
+            // Never suggest a merely similar unit, which can differ by a factor of 1,000.
             let suggestion = units
                 .into_iter()
                 .find(|known| *known == normalized)
-                .or_else(|| units.into_iter().find(matches_ignoring_case))
-                .or_else(|| closest_match(&normalized, units));
+                .or_else(|| units.into_iter().find(matches_ignoring_case));
             match suggestion.filter(|_| !unit.is_empty()) {
                 Some(suggestion) => {
                     let number = text[..text.len() - unit.len()].trim();

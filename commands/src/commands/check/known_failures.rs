@@ -16,6 +16,7 @@ impl ScenarioCheck<'_> {
         let unreadable = |path: &Path, error: io::Error| KnownFailure {
             file: path.display().to_string(),
             verdict: self.out.report(Error::file(path, error)),
+            skipped: None,
         };
         let entries = match fs::read_dir(dir) {
             _ if self.args.expects_failure => return Vec::new(),
@@ -36,8 +37,16 @@ impl ScenarioCheck<'_> {
             let verdict = self
                 .loader
                 .rerun_saved_failure(&self.planned_run.scenario, &file, text);
-            let verdict = verdict.map_or(Exit::Usage, Exit::from);
-            let known = KnownFailure { file, verdict };
+            let (verdict, skipped) = match verdict {
+                Some(Ok(verdict)) => (verdict.into(), None),
+                Some(Err(reason)) => (Exit::Success, Some(reason)),
+                None => (Exit::Usage, None),
+            };
+            let known = KnownFailure {
+                file,
+                verdict,
+                skipped,
+            };
             self.out
                 .print(format_args!("known  {}   {}\n", known.file, known.status()));
             known

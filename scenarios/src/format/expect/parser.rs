@@ -375,7 +375,7 @@ impl<'a> AssertionParser<'a> {
         if index < self.tokens.len() {
             return self.report_invalid(
                 &(self.range_at(index).start..self.tokens.last()?.1.end),
-                "unexpected text after the assertion",
+                "unexpected text after the assertion; write each assertion as its own string",
             );
         }
         Some(())
