@@ -541,3 +541,29 @@ fn a_saved_failure_that_no_longer_applies_is_skipped() {
         assert!(text.contains(status), "{edit}: {text}");
     }
 }
+
+#[test]
+fn finding_a_failure_again_leaves_its_file_unchanged() {
+    let directory = temp_dir();
+    let scenario = r#"(name: "s", nodes: 3, protocol: BestEffortMulticast, workload: [(at: "0s", node: 0, do: Multicast("a"))],
+        faults: [Crash(node: 0, when: AfterSends(1))], expect: ["eventually agreement within 1s"])"#;
+    fs::write(directory.path().join("s.ron"), scenario).expect("writing the file should succeed");
+    assert_command(&directory, "check s.ron --seeds 1", 1, "minimized");
+    let path = directory.path().join("s.failures/agreement.ron");
+    let read = || fs::read_to_string(&path).expect("the failure should be saved");
+    let annotated = read() + "// A note.\n";
+    fs::write(&path, &annotated).expect("writing the file should succeed");
+    for command in [
+        "check s.ron --seeds 1",
+        "check s.ron --seeds 2..=2",
+        "run s.ron",
+        "check --shrink",
+    ] {
+        run_combined(directory.path(), &command.split(' ').collect::<Vec<_>>());
+        assert_eq!(read(), annotated, "{command}");
+        assert!(
+            !path.with_file_name("agreement-2.ron").exists(),
+            "{command}"
+        );
+    }
+}

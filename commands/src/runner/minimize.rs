@@ -7,6 +7,7 @@ use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 use scenarios::format::Scenario;
+use scenarios::run::Verdict;
 use scenarios::search::{Failure, MinimizedScenario, ScenarioLoader, shrink_to_smallest};
 use scenarios::storage::run_directory;
 
@@ -100,17 +101,32 @@ pub fn save_and_run(
         fs::create_dir_all(dir).map_err(|error| run_directory::error_with_path(dir, &error));
     let relative = base.map(|base| minimized.relative_to(loader, base));
     let text = relative.as_ref().unwrap_or(minimized).text_in(dir);
-    // Different runs often shrink to the same scenario, which needs only one file.
+    // Different runs often shrink to the same scenario, which needs only one file as long as that file still fails.
     let location = dir.join("failure.ron").display().to_string();
     let resolve = |text| loader.parse(&location, text).map(|it| it.resolved_text());
     let resolved = resolve(text.clone());
+    let still_fails = |base, text| {
+        matches!(
+            loader.rerun_saved_failure(base, &location, text),
+            Some(Ok(Verdict::Fail | Verdict::Panicked))
+        )
+    };
     let path = failure_path(dir, &minimized.failure.property, |it| {
-        resolved.is_some() && resolve(it) == resolved
+        it == text
+            || resolved.is_some()
+                && resolve(it.clone()) == resolved
+                && base.is_none_or(|base| still_fails(base, it))
     });
     let path_text = path.display().to_string();
     out.print(format_args!("{}\n", minimized.text_in(dir)));
-    let write_result =
-        create_result.and_then(|()| run_directory::write_atomically(&path, text.as_bytes()));
+    // An existing file is never rewritten, because the user may have added comments.
+    let (write_result, text) = match fs::read_to_string(&path) {
+        Ok(existing) => (Ok(()), existing),
+        Err(_) => (
+            create_result.and_then(|()| run_directory::write_atomically(&path, text.as_bytes())),
+            text,
+        ),
+    };
     let mut sources = loader.sources.clone();
     let registry = loader.registry;
     let mut exit = Exit::Success;
