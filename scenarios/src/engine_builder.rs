@@ -58,6 +58,8 @@ pub struct ScheduledJob {
     pub job: Job<usize>,
     /// Whether each repetition includes its sequence number in the payload.
     pub numbered: bool,
+    /// The index of the repetition that a single request stands for.
+    pub repetition: u64,
 }
 
 /// The properties and metrics requested at a protocol's port.
@@ -192,9 +194,17 @@ fn build_simulation<'s, N: Node<Offers: PortSpec>>(
         None => Sim::new(setup, program),
         Some(instance) => Sim::real_time(setup, instance, program),
     };
-    for ScheduledJob { job, numbered } in jobs {
+    for ScheduledJob {
+        job,
+        numbered,
+        repetition,
+    } in jobs
+    {
         sim.add_job(Job {
-            request: requests[job.request].clone(),
+            request: match repetition {
+                0 => requests[job.request].clone(),
+                n => N::Offers::nth_request(&requests[job.request], n),
+            },
             nth_request: if numbered {
                 N::Offers::nth_request
             } else {

@@ -168,3 +168,21 @@ impl TestRun {
         Snapshot::of(&self.scenario).to_string()
     }
 }
+
+/// Parses the text of a scenario.
+///
+/// # Panics
+/// Panics if the scenario is invalid.
+#[must_use]
+pub fn parse(registry: &Registry, text: &str) -> Scenario {
+    let mut sources = Sources::new();
+    let file = sources.add("test.ron", text);
+    let result = read(&sources, file, &Overrides::default(), registry.entries());
+    let render = |it| render_diagnostic(&sources, it, DiagnosticStyle::Plain);
+    result.scenario.unwrap_or_else(|| {
+        panic!(
+            "{}",
+            result.diagnostics.iter().map(render).collect::<String>()
+        )
+    })
+}

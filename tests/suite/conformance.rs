@@ -86,7 +86,10 @@ const MS: SimDuration = SimDuration::from_millis(1);
 
 fn scripted_sim(setup: Setup) -> Sim<'static, ScriptedProcess> {
     let mut sim = Sim::new(setup, |_| ScriptedProcess);
-    sim.record(Recorder::new(true, 1_000).with_faults(vec!["faults[0]: a crash".to_owned()]));
+    sim.record(
+        Recorder::new(true, 1_000)
+            .with_faults(vec![engine::trace::FaultName::new("faults[0]", "a crash")]),
+    );
     sim
 }
 

@@ -46,7 +46,7 @@ fn message_outcomes(
             .over(Basic::<_, Reliable>::new())
             .over(AssumedLink::new())
     });
-    sim.record(Recorder::new(false, 100_000).with_faults(vec![String::new(); crashes.len()]));
+    sim.record(Recorder::new(false, 100_000));
     for (at, node) in [(1, 0), (1, 1), (4, 2), (9, 6)] {
         sim.request(
             SimDuration::from_millis(at),

@@ -54,4 +54,5 @@ mod sweep;
 mod tiers;
 mod tour;
 mod traces;
+mod typed_values;
 mod windows;

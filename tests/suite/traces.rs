@@ -82,7 +82,7 @@ fn trace_bytes_are_platform_independent() {
     hasher.write_bytes(&bytes);
     assert_eq!(
         (run.fingerprint, bytes.len(), hasher.finish()),
-        (0xc8f9_ce17_1681_7f73, 16_788, 0x9952_3f5c_2912_02d3),
+        (0xc8f9_ce17_1681_7f73, 16_789, 0x8b09_b3b2_50d1_f8b0),
     );
 }
 

@@ -52,13 +52,17 @@ fn trace() -> Trace {
         kind,
     };
     Trace {
+        requests: Default::default(),
         values: Vec::new(),
         events: (1..).zip(events).map(record).collect(),
         strings: vec![
             "</script><img src=x onerror=alert(1)>".into(),
             "call".into(),
         ],
-        faults: vec!["faults[0]: partition".into(), "faults[1]: crash".into()],
+        faults: vec![
+            engine::trace::FaultName::new("faults[0]", "partition"),
+            engine::trace::FaultName::new("faults[1]", "crash"),
+        ],
         roles: vec!["client".into(), "server".into()],
         unrecorded_events: 0,
     }

@@ -33,6 +33,8 @@ pub struct WorkloadEntry {
     pub schedule: RequestSchedule,
     /// Whether repetitions are numbered, which makes each request unique.
     pub is_numbered: bool,
+    /// The index of the repetition that a single request stands for, or 0.
+    pub repetition: u64,
     /// The nodes that issue the request.
     pub node: NodeSet,
     /// The entry as one line of RON, with all defaults filled in.
@@ -122,6 +124,11 @@ pub(super) fn parse_workload(
         let doc = "Number the repetitions to make each request unique: `hello`, `hello 2` and so on. Requires `every` or `rate`.";
         let is_numbered =
             !(f.has("every") || f.has("rate")) || f.field("numbered", flag().or(true), doc);
+        let doc = "Issue the request that a repeated entry would issue with this number, such as `hello 2`. Requires `at`.";
+        let repetition = f
+            .has("at")
+            .then(|| f.optional("number", integer(1..=u64::MAX), doc))
+            .flatten();
         let doc = "Nodes that issue the request. A random set is sampled once for all repetitions. Defaults to `All` in a scenario without `protocol`.";
         let form = if has_shorthand {
             nodes().or(NodeSet::All)
@@ -143,6 +150,7 @@ pub(super) fn parse_workload(
         WorkloadEntry {
             schedule,
             is_numbered,
+            repetition: repetition.map_or(0, |number| number - 1),
             node,
             text: String::new(),
             operation: usize::saturating_sub(operations, 1),

@@ -27,7 +27,7 @@ use std::ops::DerefMut;
 use engine::sim::{
     AnyEngine, CurrentActivity, InstanceConfig, MarkCount, Setup, SimOutcome, StopReason,
 };
-use engine::trace::{Trace, TraceEvent, TraceSink, text};
+use engine::trace::{FaultName, Trace, TraceEvent, TraceSink, text};
 use kernel::id::NodeId;
 use kernel::property::{Moment, RunEnd};
 pub use kernel::time::format_instant;
@@ -373,7 +373,7 @@ pub fn evaluate_outcome(
 
 /// Returns the name of each fault in a trace, indexed by fault number: `faults[0]: crash after 2 sends`.
 #[must_use]
-pub fn fault_names(scenario: &Scenario) -> Vec<String> {
+pub fn fault_names(scenario: &Scenario) -> Vec<FaultName> {
     plan::fault_names(scenario)
 }
 

@@ -1,18 +1,14 @@
 //! Expands the workload of a run into one job per request, so that requests can be removed individually.
 
-use std::collections::BTreeMap;
-
-use engine::trace::{Trace, TraceEventKind};
+use engine::trace::{RequestOrigin, Trace, TraceEventKind};
+use kernel::summary::MAX_SUMMARY_CHARS;
 use kernel::time::SimDuration;
 
-use crate::format::{RequestInterval, RequestSchedule, Scenario, ScriptedDelivery, WorkloadEntry};
+use crate::format::{Scenario, ScriptedDelivery};
 use crate::syntax::resolved::RonValue;
 
 /// Returns one job for each request up to the event `until`, with all times multiplied by the stretch factor.
-///
-/// A trace does not record which job issued a request. This function picks the job that shares the most words with the
-/// request. In a tie, it prefers a job that was scheduled for the time of the request. Returns `None` if no job targets
-/// the request's node.
+/// Returns `None` if no job issued one of the requests.
 pub(super) fn expand_workload(
     scenario: &Scenario,
     trace: &Trace,
@@ -27,7 +23,7 @@ pub(super) fn expand_workload(
         .iter_mut()
         .map(|job| job.field_mut("do").map(|it| it.without_defaults()));
     let operations: Vec<RonValue> = operations.collect::<Option<_>>()?;
-    let (mut all, mut counts) = (Vec::new(), BTreeMap::new());
+    let mut all = Vec::new();
     for event in trace.events.iter().take_while(|event| event.id <= until) {
         let (TraceEventKind::Request(text) | TraceEventKind::Skip(text)) = event.kind else {
             continue;
@@ -36,30 +32,22 @@ pub(super) fn expand_workload(
             SimDuration::from_nanos(event.at.as_nanos()),
             trace.string(text),
         );
-        let may_target_node = |job: &WorkloadEntry| {
-            let contains_node =
-                |(first, last): &(u32, u32)| (*first..=*last).contains(&event.node.0);
-            let nodes = job.node.static_ranges(scenario.nodes);
-            nodes.is_none_or(|all| all.iter().any(contains_node))
+        let RequestOrigin { job, repetition } = *trace.requests.get(&event.id)?;
+        let entry = &scenario.workload[job as usize];
+        let (operation, repetition) = match scenario.protocol.entry.displays_operations
+            && summary.chars().count() < MAX_SUMMARY_CHARS
+        {
+            true => (RonValue::Leaf(summary.to_owned()), 0),
+            false => (
+                operations[job as usize].clone(),
+                if entry.is_numbered {
+                    entry.repetition + repetition
+                } else {
+                    0
+                },
+            ),
         };
-        let jobs = scenario.workload.iter().enumerate();
-        let jobs = jobs.filter(|(_, job)| may_target_node(job));
-        // A request to a paused node is recorded later than it was due, so the time is only a tiebreaker.
-        let (index, job) = jobs.max_by_key(|(index, job)| {
-            (
-                shared_words(&operations[*index].to_line(), summary),
-                is_due(&job.schedule, at),
-            )
-        })?;
-        let count: &mut u64 = counts.entry((index, event.node)).or_default();
-        *count += 1;
-        let mut operation = operations[index].clone();
-        if scenario.protocol.entry.displays_operations && !summary.ends_with('…') {
-            operation = RonValue::Leaf(summary.to_owned());
-        } else if job.is_numbered && *count > 1 {
-            add_number(&mut operation, *count, summary);
-        }
-        let fields = vec![
+        let mut fields = vec![
             (
                 "at",
                 RonValue::text(&at.saturating_mul(stretch).to_string()),
@@ -67,6 +55,9 @@ pub(super) fn expand_workload(
             ("node", RonValue::Leaf(event.node.0.to_string())),
             ("do", operation),
         ];
+        if repetition > 0 {
+            fields.push(("number", RonValue::Leaf((repetition + 1).to_string())));
+        }
         all.push(RonValue::Struct(String::new(), fields));
     }
     Some(RonValue::List(all))
@@ -95,64 +86,4 @@ pub(super) fn redirect_request(
     job.set("node", RonValue::Leaf(message.to.to_string()));
     job.set("at", RonValue::text(&at?.to_string()));
     Some(tree)
-}
-
-fn is_due(schedule: &RequestSchedule, at: SimDuration) -> bool {
-    match schedule {
-        RequestSchedule::Once { at: once } => *once == at,
-        RequestSchedule::Repeated {
-            every: RequestInterval::Period(every),
-            ramp: None,
-            from,
-            ..
-        } => at >= *from && (at.as_nanos() - from.as_nanos()).is_multiple_of(every.as_nanos()),
-        RequestSchedule::Repeated { .. } => true,
-    }
-}
-
-/// Counts the words of an operation that occur in the summary of a request.
-fn shared_words(operation: &str, summary: &str) -> usize {
-    let words = operation.split(|c: char| !c.is_alphanumeric());
-    words
-        .filter(|word| !word.is_empty() && summary.contains(word))
-        .count()
-}
-
-/// Appends `number` to the string argument of `operation` that appears with that number in `summary`. For example, if
-/// `summary` is `Put("key", "new 2")`, the number is appended to the value, not to the key.
-fn add_number(operation: &mut RonValue, number: u64, summary: &str) -> bool {
-    let visit = |value| add_number(value, number, summary);
-    match operation {
-        RonValue::Leaf(text) => {
-            let numbered = text
-                .strip_suffix('"')
-                .map(|text| format!("{text} {number}\""));
-            // A long summary may be truncated before the number.
-            let numbered = numbered.filter(|it| summary.contains(it) || summary.ends_with('…'));
-            numbered.map(|numbered| *text = numbered).is_some()
-        }
-        RonValue::Struct(_, fields) => fields.iter_mut().rev().map(|(_, value)| value).any(visit),
-        RonValue::Tuple(_, items) | RonValue::List(items) => items.iter_mut().rev().any(visit),
-        _ => false,
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn numbers_value_but_not_key() {
-        let numbered = |texts: &[&str], summary| {
-            let mut operation =
-                RonValue::List(texts.iter().map(|text| RonValue::text(text)).collect());
-            add_number(&mut operation, 2, summary);
-            operation.to_line()
-        };
-        assert_eq!(
-            numbered(&["key", "new"], r#"Put("key", "new 2")"#),
-            r#"["key", "new 2"]"#
-        );
-        assert_eq!(numbered(&["key"], r#"Get("key")"#), r#"["key"]"#);
-    }
 }

@@ -227,14 +227,12 @@ impl ScenarioLoader<'_> {
             tree
         };
         tree = remove_field(&tree, "about");
-        if let Some(RonValue::List(expect)) = tree.field_mut("expect") {
-            for assertion in expect {
-                if let RonValue::Leaf(text) = assertion
-                    && let Some((unconditional, _)) = text.split_once(" where ")
-                {
-                    *text = format!("{unconditional}\"");
-                }
-            }
+        if let Some(scenario) = self.read(&tree).filter(|it| !it.expect.is_empty()) {
+            let enabled = scenario.expect.iter().filter(|it| it.is_enabled());
+            tree.set(
+                "expect",
+                RonValue::List(enabled.map(|it| RonValue::text(&it.text)).collect()),
+            );
         }
         let without_params = remove_field(&tree, "params");
         match self.read(&without_params) {
@@ -288,17 +286,15 @@ impl Shrinker<'_> {
         }
     }
 
-    /// Finds the protocol settings that the run's warnings mention, and makes them explicit. The minimized scenario
+    /// Finds the protocol settings that the run's warnings depend on, and makes them explicit. The minimized scenario
     /// then shows these settings even if they have their default values.
     fn show_implicated_settings(&self, tree: &mut RonValue) {
         let Some(scenario) = self.loader.read(tree) else {
             return;
         };
         let marks = run_without_explanations(&scenario, false).marks;
-        let warnings = marks
-            .keys()
-            .filter_map(|name| scenario.protocol.entry.warning_mark(name));
-        for name in warnings.flat_map(|mark| mark.description.split('`').skip(1).step_by(2)) {
+        let settings = scenario.protocol.entry.info.warning_settings.iter();
+        for (_, name) in settings.filter(|(mark, _)| marks.contains_key(mark)) {
             if let Some(setting) = tree.field_mut("protocol").and_then(|it| it.field_mut(name)) {
                 setting.expand_default();
             }

@@ -4,6 +4,7 @@ use std::cell::{Cell, RefCell};
 use std::ops::Range;
 use std::path::Path;
 
+use super::diagnostic::Severity;
 use super::diagnostic::{Code, Diagnostic};
 use super::expr::{self, ExprError, FUNCTIONS, Lookup, Value};
 use super::lexer::has_operator;
@@ -22,6 +23,8 @@ pub(crate) struct Context<'s> {
     /// The scenario file. Paths in the scenario are relative to this file's directory.
     file: SourceId,
     pub(crate) diagnostics: RefCell<Vec<Diagnostic>>,
+    /// The values that have been read, outermost first, each with a valid example of its kind.
+    pub(crate) examples: RefCell<Vec<(SourceSpan, &'static str)>>,
     /// Collected field documentation. Set only in describe mode, which lists fields instead of parsing input.
     pub(crate) docs: Option<RefCell<Vec<FieldDoc>>>,
     /// The option names of each enum that encloses the field being described.
@@ -93,6 +96,7 @@ impl<'s> Context<'s> {
             file_bytes: Cell::new(0),
             free_settings: RefCell::default(),
             diagnostics: RefCell::default(),
+            examples: RefCell::default(),
             docs: is_describing.then(RefCell::default),
             enclosing_enums: RefCell::default(),
             params: RefCell::default(),
@@ -113,7 +117,26 @@ impl<'s> Context<'s> {
     }
 
     /// Records a diagnostic unless it is a duplicate.
-    pub(crate) fn report(&self, diagnostic: Diagnostic) {
+    ///
+    /// An error that suggests no fix gets a valid example of the innermost value around it.
+    pub(crate) fn report(&self, mut diagnostic: Diagnostic) {
+        let at = diagnostic.span;
+        let encloses = |span: &SourceSpan| {
+            span.source == at.source && span.start <= at.start && at.end <= span.end
+        };
+        if diagnostic.severity == Severity::Error
+            && diagnostic.help.is_none()
+// Conflicts and unknown nodes have the right form.
+&& !matches!(diagnostic.code, Code::S106 | Code::S120)
+            && self.diagnostic_count() < DIAGNOSTICS_MAX
+            && let Some((_, example)) = self
+                .examples
+                .borrow()
+                .iter()
+                .rfind(|(span, _)| encloses(span))
+        {
+            diagnostic = diagnostic.note(format!("example: {example}"));
+        }
         let mut diagnostics = self.diagnostics.borrow_mut();
         if diagnostics.len() < DIAGNOSTICS_MAX
             && !self.is_describing()

@@ -6,6 +6,7 @@ mod items;
 
 use super::context::Context;
 use super::diagnostic::{Code, Diagnostic};
+use super::hints::FIELD_EXAMPLES;
 use super::message_text::{join_names, sanitize_input};
 use super::overrides::{Node, RelativeOverride};
 use super::parse_errors;
@@ -278,6 +279,12 @@ impl<'r> Fields<'r> {
         if node.is_removed() {
             node = Node::default();
         }
+        if self.path == "scenario" {
+            self.add_example(
+                node.raw,
+                FIELD_EXAMPLES.iter().find(|it| it.0 == name).map(|it| it.1),
+            );
+        }
         if let Some(variation) = notation.variation.filter(|_| !node.is_specified()) {
             self.cx.free_settings.borrow_mut().push(FreeSetting {
                 parent: self.path.clone(),
@@ -379,6 +386,17 @@ impl<'r> Fields<'r> {
         RonValue::Struct(self.name, self.resolved)
     }
 
+    /// Sets the example for errors within `raw`.
+    fn add_example(&self, raw: Option<RawRon<'_>>, example: Option<&'static str>) {
+        let span = raw
+            .filter(|raw| !matches!(raw.origin, Origin::Default))
+            .map(|raw| raw.span);
+        self.cx
+            .examples
+            .borrow_mut()
+            .extend(span.zip(example.filter(|it| !it.is_empty())));
+    }
+
     pub(crate) fn parse_struct<T>(
         &self,
         name: &str,
@@ -401,11 +419,14 @@ impl<'r> Fields<'r> {
         name: &str,
         node: Node<'r>,
         options: &[&'static str],
-        vocabulary: Option<&Vocabulary>,
+        vocabulary: Option<&'static Vocabulary>,
         read: &mut impl FnMut(&mut Fields<'_>) -> T,
     ) -> Option<(T, RonValue)> {
         node.is_specified().then_some(())?;
+        let raw = node.raw;
         let mut fields = self.open(name, node, options, vocabulary)?;
+        let word = vocabulary.and_then(|it| it.find(fields.name()));
+        self.add_example(raw, word.map(|(word, _)| word.example));
         fields.path = format!("{}.{}", fields.path, fields.name);
         let value = read(&mut fields);
         Some((value, fields.finish()))

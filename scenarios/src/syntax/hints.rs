@@ -197,6 +197,38 @@ fn diagnose_quoted_name(
     )
 }
 
+/// A valid example for each top-level field that has several parts.
+pub(crate) const FIELD_EXAMPLES: [(&str, &str); 10] = [
+    ("params", r#"params: {"n": 5, "delay": "10ms"}"#),
+    ("nodes", r#"nodes: 5, names: {"leader": 0, "east": 1..=3}"#),
+    ("names", r#"names: {"leader": 0, "east": 1..=3}"#),
+    (
+        "network",
+        r#"network: (latency: Uniform(min: "1ms", max: "5ms"), loss: 0.01, between: [(from: 0, to: 1, loss: 0.5)])"#,
+    ),
+    (
+        "workload",
+        r#"workload: [(at: "1ms", node: 0, do: ..), (every: "10ms", count: 5, node: Random(count: 1), do: ..)]"#,
+    ),
+    (
+        "faults",
+        r#"faults: [Crash(node: Random(count: 1), at: "1s", for: "2s"), Partition(groups: [[0], [1, 2]], at: "1s")]"#,
+    ),
+    (
+        "expect",
+        r#"expect: ["always PROPERTY", "eventually PROPERTY within 1s", "messages <= 100", "p99(METRIC) < 10ms"]"#,
+    ),
+    ("stop", r#"stop: (at: "10s", when: Never)"#),
+    (
+        "sweep",
+        r#"sweep: (vary: {"n": [4, 8, 16]}, seeds: 10, measure: ["messages"])"#,
+    ),
+    (
+        "variants",
+        r#"variants: {"lossy": (set: {"network.loss": 0.1}), "large": (params: {"n": 50})}"#,
+    ),
+];
+
 #[cfg(test)]
 mod tests {
     use super::percentage_to_fraction;

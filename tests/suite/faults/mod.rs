@@ -157,7 +157,10 @@ fn run(
     setup.fault_count = setup.fault_count.max(4);
     setup.faults = faults;
     let mut sim = Sim::new(setup, |_| ScriptedProcess { request_count: 0 });
-    sim.record(Recorder::new(true, 10_000).with_faults(vec!["faults[0]: a fault".to_owned()]));
+    sim.record(
+        Recorder::new(true, 10_000)
+            .with_faults(vec![engine::trace::FaultName::new("faults[0]", "a fault")]),
+    );
     for (at, node, command) in requests {
         sim.request(ms(*at), NodeId(*node), *command);
     }

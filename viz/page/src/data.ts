@@ -56,7 +56,7 @@ export interface Metadata {
   kinds: string[];
   drop_reasons: string[];
   strings: string[];
-  faults: string[];
+  faults: { id: string; description: string }[];
   events: number;
   /** Bytes per value in each column. */
   widths: number[];

@@ -48,7 +48,7 @@ export function formatDuration(nanoseconds: number): string {
 
 /** Returns the ID of the fault that caused an event, such as `faults[0]`. */
 export function faultId(run: Run, event: number): string {
-  return run.fault[event] === NONE ? "" : run.faultOf(event).split(":")[0];
+  return run.fault[event] === NONE ? "" : (run.metadata.faults[run.fault[event]]?.id ?? "the network");
 }
 
 /** Formats the groups of a partition, such as `n0, n1 | n2-n4`. */
@@ -85,7 +85,7 @@ export function describe(run: Run, event: number): Description {
   const nodeEvent = (action: string, details = "", payload = run.textOf(event)): Description => ({ subject, action: ` ${action}`, payload, details });
   const messageEvent = (outcome: string): Description => ({ ...nodeEvent("", message), action: `'s message to ${peer} ${outcome}` });
   const faultEvent = (nodeAction: string, networkAction: string): Description =>
-    run.node[event] === NONE ? { subject: "The network", action: ` ${networkAction}`, payload: run.faultOf(event).replace(/^[^:]*: /, ""), details: fault }
+    run.node[event] === NONE ? { subject: "The network", action: ` ${networkAction}`, payload: run.metadata.faults[run.fault[event]]?.description ?? "", details: fault }
       : nodeEvent(nodeAction, run.faultOf(event), "");
   const partition = run.node[event] === NONE ? run.partitionOf(run.fault[event]) : undefined;
   switch (run.kindOf(event)) {

@@ -67,7 +67,7 @@ export function renderSummary(run: Run, explained: number, actions: Actions): vo
 /** Renders the target of a fault: the network or the affected nodes, if any. */
 function faultTarget(run: Run, fault: string): (HTMLElement | string)[] {
   if (fault.startsWith("network")) return [el("b", {}, "The network"), " "];
-  const number = run.metadata.faults.findIndex((name) => name.startsWith(`${fault}:`));
+  const number = run.metadata.faults.findIndex((name) => name.id === fault);
   const nodes = new Set(run.intervals.filter((interval) => interval.fault === number && interval.node !== NONE).map((interval) => interval.node));
   const names = [...nodes].sort((a, b) => a - b).map(nodeName);
   if (names.length === 0) return [];
@@ -76,7 +76,7 @@ function faultTarget(run: Run, fault: string): (HTMLElement | string)[] {
 
 /** Renders the groups of a partition. */
 function partitionGroups(run: Run, fault: string): (HTMLElement | string)[] {
-  const partition = run.partitionOf(run.metadata.faults.findIndex((name) => name.startsWith(`${fault}:`)));
+  const partition = run.partitionOf(run.metadata.faults.findIndex((name) => name.id === fault));
   return partition ? [" ", el("code", {}, formatPartition(partition))] : [];
 }
 

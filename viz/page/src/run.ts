@@ -101,7 +101,8 @@ export class Run {
 
   /** Returns the description of an event's fault, such as `faults[0]: crash after 2 sends`. */
   faultOf(event: number): string {
-    return this.metadata.faults[this.fault[event]] ?? "the network";
+    const name = this.metadata.faults[this.fault[event]];
+    return name ? [name.id, name.description].filter(Boolean).join(": ") : "the network";
   }
 
   /** Returns the partition with this fault index, or undefined if the fault is not a partition with groups. */

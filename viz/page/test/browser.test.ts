@@ -76,7 +76,7 @@ async function open(name: string, runs: Buffer[], hash = ""): Promise<Page> {
 }
 
 test("opens at the failure and renders malicious payloads as text", { skip }, async () => {
-  const tab = await open("failure", [data(RESULT, LINES, ["faults[0]: crash"])]);
+  const tab = await open("failure", [data(RESULT, LINES, [{ id: "faults[0]", description: "crash" }])]);
   assert.match(await tab.innerText(".violation h2"), /eventually agreement within 1s/);
   assert.match(await tab.innerText(".command"), /stormglass run x.ron --seed 7/);
   assert.equal(await tab.innerText("h1"), HOSTILE);
@@ -104,7 +104,7 @@ test("lists every failed metric assertion", { skip }, async () => {
 });
 
 test("mouse and keyboard navigate from an event to its causes", { skip }, async () => {
-  const tab = await open("keys", [data(RESULT, LINES, ["faults[0]: crash"])]);
+  const tab = await open("keys", [data(RESULT, LINES, [{ id: "faults[0]", description: "crash" }])]);
   await tab.click("#event-6");
   assert.match(await tab.innerText("#event"), /Event 6[^]*Cause[^]*n1 receives from n0/);
   assert.equal(await tab.locator(".line:not(.dim)").count(), 2);
@@ -122,7 +122,7 @@ test("mouse and keyboard navigate from an event to its causes", { skip }, async 
   await tab.keyboard.type("crashes");
   await tab.waitForFunction(() => document.querySelectorAll(".line").length === 1);
   await tab.close();
-  const reopened = await open("keys", [data(RESULT, LINES, ["faults[0]: crash"])], link);
+  const reopened = await open("keys", [data(RESULT, LINES, [{ id: "faults[0]", description: "crash" }])], link);
   assert.match(await reopened.innerText("#event"), /Event 4/);
   assert.deepEqual(errors, []);
   await reopened.close();
@@ -136,7 +136,7 @@ test("warns about a link to a missing event", { skip }, async () => {
 });
 
 test("messages to hidden lanes remain visible", { skip }, async () => {
-  const tab = await open("lanes", [data({ nodes: 3 }, LINES, ["faults[0]: crash"])]);
+  const tab = await open("lanes", [data({ nodes: 3 }, LINES, [{ id: "faults[0]", description: "crash" }])]);
   await tab.click(".names button:text('n1')");
   assert.deepEqual(await tab.locator(".names > *").allInnerTexts(), ["n0", "n2", "+1"]);
   // The receive event has no row, but its arrow is still drawn.
@@ -169,7 +169,7 @@ test("the event card shows state changes and property statuses", { skip }, async
 });
 
 test("zooms out and back in", { skip }, async () => {
-  const tab = await open("zoom", [data(RESULT, LINES, ["faults[0]: crash"])]);
+  const tab = await open("zoom", [data(RESULT, LINES, [{ id: "faults[0]", description: "crash" }])]);
   for (const key of "-----") await tab.keyboard.press(key);
   assert.equal(await tab.locator(".description").count(), 0, "descriptions are hidden when zoomed out");
   for (const key of "+++++++") await tab.keyboard.press(key);

@@ -96,7 +96,7 @@ test("a partition lists its groups and drops messages at their boundary", () => 
     { id: 3, cause: 2, t: 1e6, node: 0, kind: "drop", msg: 1, to: 3, text: "Data", reason: "partitioned", fault: 0 },
     { id: 4, cause: null, t: 5e6, node: null, kind: "fault_end", fault: 0 },
     { id: 5, cause: null, t: 6e6, node: 0, kind: "send", msg: 2, to: 3, text: "Data" },
-  ], ["faults[0]: partition at 0s"], { partitions: [partition] })));
+  ], [{ id: "faults[0]", description: "partition at 0s" }], { partitions: [partition] })));
   assert.deepEqual(partitioned.affectedBy(0), [2]);
   assert.equal(describeAsText(partitioned, 0), "The network is partitioned: n0, n1 | n2, n3 (faults[0], for 5 ms)");
   const all = lanes(partitioned, [0, 1, 2, 3, 4]);

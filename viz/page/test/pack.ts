@@ -26,7 +26,7 @@ const KINDS = [
 ];
 
 /** Returns the uncompressed bytes of a run. */
-export function data(result: Partial<Result>, lines: TraceLine[], faults: string[] = [], more: Partial<Metadata> = {}): Buffer {
+export function data(result: Partial<Result>, lines: TraceLine[], faults: { id: string; description: string }[] = [], more: Partial<Metadata> = {}): Buffer {
   const strings = new Map<string, number>();
   const dropReasons: string[] = [];
   const text = (value: string) => strings.get(value) ?? (strings.set(value, strings.size), strings.size - 1);

@@ -60,7 +60,7 @@ mod tests {
         ];
         let trace = Trace {
             strings: vec!["a, \"b\"".into()],
-            faults: vec!["faults[0]: partition".into()],
+            faults: vec![engine::trace::FaultName::new("faults[0]", "partition")],
             ..Trace::default()
         };
         let mut table = String::new();

@@ -48,6 +48,7 @@ pub fn write(out: &mut impl Write, trace: &Trace, event: &TraceEvent) -> fmt::Re
         TraceEventKind::Drop { reason, .. } if reason.is_at_receiver() => (None, peer, None),
         _ => (peer, None, None),
     };
+    let fault_name = fields.fault.map(|fault| trace.fault_description(fault));
     let summary = fields.text.map(|text| trace.string(text));
     let object = JsonEvent {
         id: event.id,
@@ -62,7 +63,7 @@ pub fn write(out: &mut impl Write, trace: &Trace, event: &TraceEvent) -> fmt::Re
         reason: fields.reason.map(|reason| reason.as_str()),
         // Network behavior without a named fault has no index.
         fault: fields.fault.filter(|fault| *fault != u32::MAX),
-        text: summary.or_else(|| fields.fault.map(|fault| trace.fault_description(fault))),
+        text: summary.or(fault_name.as_deref()),
         duration: fields.duration.map(SimDuration::as_nanos),
     };
     out.write_str(&serde_json::to_string(&object).map_err(|_| fmt::Error)?)

@@ -38,7 +38,7 @@ pub fn render(trace: &Trace, events: &[&TraceEvent]) -> String {
         let summary = fields.text.map_or("", |text| trace.string(text));
         let fault = fields
             .fault
-            .map_or("", |fault| trace.fault_description(fault));
+            .map_or_else(String::new, |fault| trace.fault_description(fault));
         let (line, label) = match (&event.kind, fields.peer) {
             (TraceEventKind::Send { msg, .. }, _) if completed_messages.contains(msg) => continue,
             (TraceEventKind::Send { .. }, Some(to)) => {
@@ -145,10 +145,11 @@ mod tests {
             kind,
         };
         let trace = Trace {
+            requests: Default::default(),
             values: Vec::new(),
             events: (1..).zip(events).map(event).collect(),
             strings: vec!["<b>;".into()],
-            faults: vec!["faults[0]: partition".into()],
+            faults: vec![engine::trace::FaultName::new("faults[0]", "partition")],
             roles: vec!["client".into(), "server".into()],
             unrecorded_events: 0,
         };

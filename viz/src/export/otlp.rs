@@ -79,7 +79,7 @@ fn spans(trace: &Trace) -> BTreeMap<SpanId, OtlpSpan<'_>> {
             TraceEventKind::Drop { msg, reason, .. } => {
                 let fault = reason
                     .fault()
-                    .map_or("", |fault| trace.fault_description(fault));
+                    .map_or_else(String::new, |fault| trace.fault_description(fault));
                 let error = format!("{} {fault}", reason.as_str());
                 end_span(msg, Some(error.trim_end().to_owned()));
             }
@@ -233,7 +233,7 @@ mod tests {
                 ),
             ],
             strings: vec!["Call(\"x\")".into()],
-            faults: vec!["faults[0]: partition".into()],
+            faults: vec![engine::trace::FaultName::new("faults[0]", "partition")],
             ..Trace::default()
         };
         let spans = spans(&trace);

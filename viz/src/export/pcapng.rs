@@ -109,7 +109,7 @@ pub fn render(trace: &Trace, events: &[&TraceEvent]) -> Vec<u8> {
         if let (OUTBOUND, Some(reason)) = (direction, drop_reasons.get(&msg)) {
             let fault = reason
                 .fault()
-                .map_or("", |fault| trace.fault_description(fault));
+                .map_or_else(String::new, |fault| trace.fault_description(fault));
             comment.push_str(&format!("; never received: {} {fault}", reason.as_str()));
         }
         let at = event.at.as_nanos();

@@ -31,6 +31,11 @@ impl ProtocolSpec for PartitionedLogSettings {
         layers: &["Producer, Broker or Member"],
         fault_model: FaultModel::CrashRecovery,
         warning_marks: &["poll_overdue", "offset_reset_to_latest", "offset_missing"],
+        warning_settings: &[
+            ("poll_overdue", "poll_max"),
+            ("offset_reset_to_latest", "offset_reset"),
+            ("offset_missing", "offset_reset"),
+        ],
         gauges: &[
             Metric::gauge("lag", "consumer lag: records that a group has not read"),
             Metric::gauge(

@@ -40,6 +40,11 @@ impl ProtocolSpec for QuorumLogSettings {
         layers: &["Client or Broker", "Raft beside", "IdentityLink"],
         fault_model: FaultModel::CrashRecovery,
         warning_marks: &["poll_overdue", "offset_reset_to_latest", "offset_missing"],
+        warning_settings: &[
+            ("poll_overdue", "poll_max"),
+            ("offset_reset_to_latest", "offset_reset"),
+            ("offset_missing", "offset_reset"),
+        ],
         gauges: PartitionedLogSettings::INFO.gauges,
         template: Template {
             parameters: "commit: WithResult, in_flight: 1, session: \"3s\"",

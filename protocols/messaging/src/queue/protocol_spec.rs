@@ -162,6 +162,7 @@ impl ProtocolSpec for QueueSpec {
             "failover",
             "dead_letter_cycle",
         ],
+        warning_settings: &[("visibility_timeout", "visibility")],
         gauges: &[
             Metric::gauge(
                 "depth",

@@ -48,6 +48,7 @@ impl ProtocolSpec for ProcessGroupSettings {
         layers: &["ProcessGroup"],
         not_guaranteed: &["group_order", "single_receiver"],
         warning_marks: &["coordinator_suspected"],
+        warning_settings: &[("coordinator_suspected", "timeout")],
         template: Template {
             parameters: "election: Bully",
             ..Template::LONG_DEADLINE

@@ -83,3 +83,22 @@ fn written_faults_parse_to_the_same_faults() {
         }
     }
 }
+
+#[test]
+fn examples_in_errors_are_valid() {
+    let examples = crate::syntax::hints::FIELD_EXAMPLES.iter();
+    let fields: Vec<&str> = examples
+        .filter(|it| it.0 != "names")
+        .map(|it| it.1)
+        .collect();
+    let fields = fields
+        .join(", ")
+        .replace("do: ..", "do: Multicast(\"x\")")
+        .replace("always PROPERTY", "always no_creation")
+        .replace("PROPERTY", "agreement")
+        .replace("METRIC", "delivery_latency")
+        .replace("nodes: 5", "nodes: \"n\"")
+        .replace("max: \"5ms\"", "max: \"delay\"");
+    let text = format!("Scenario(name: \"a\", protocol: EagerMulticast, {fields})");
+    assert_eq!(Fixture::new(&text).short_diagnostics(), [""; 0]);
+}

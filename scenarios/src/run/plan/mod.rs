@@ -9,6 +9,7 @@ use std::collections::BTreeSet;
 use engine::sim::{
     self, Action, Interleaving, InterleavingStep, Limits, Repeat, ScriptedTimers, Setup, SimOutcome,
 };
+use engine::trace::FaultName;
 use kernel::canonical::StableHasher;
 use kernel::id::NodeId;
 use kernel::random::{Delay, DrawKey, Purpose};
@@ -94,6 +95,7 @@ pub(super) fn scheduled_job(scenario: &Scenario, index: usize) -> ScheduledJob {
     let nth_request = |operation: &usize, _| *operation;
     ScheduledJob {
         numbered: job.is_numbered,
+        repetition: job.repetition,
         job: sim::Job {
             at,
             repeat,
@@ -171,22 +173,19 @@ fn all_faults(scenario: &Scenario) -> Vec<Option<FaultReport>> {
 }
 
 /// Returns the name of each fault in a trace, indexed by fault number: `faults[0]: crash after 2 sends`.
-pub(super) fn fault_names(scenario: &Scenario) -> Vec<String> {
+pub(super) fn fault_names(scenario: &Scenario) -> Vec<FaultName> {
     let name_of = |fault: Option<FaultReport>| match fault {
-        Some(fault) => format!("{}: {}", fault.id, fault.description),
-        None => "network".to_owned(),
+        Some(fault) => FaultName::new(fault.id, fault.description),
+        None => FaultName::new("network", ""),
     };
     all_faults(scenario).into_iter().map(name_of).collect()
 }
 
 /// Returns the names of [`fault_names`] with each fault's kind in place of its index, which other faults can change.
-pub(crate) fn stable_fault_names(scenario: &Scenario) -> Vec<String> {
+pub(crate) fn stable_fault_names(scenario: &Scenario) -> Vec<FaultName> {
     let mut names = fault_names(scenario);
-    let reports = all_faults(scenario).into_iter().zip(&scenario.faults);
-    for (name, (report, fault)) in names.iter_mut().zip(reports) {
-        if let Some(report) = report {
-            *name = format!("{}: {}", fault.kind.name(), report.description);
-        }
+    for (name, fault) in names.iter_mut().zip(&scenario.faults) {
+        name.id = fault.kind.name().to_string();
     }
     names
 }

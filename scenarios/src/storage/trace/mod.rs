@@ -1,7 +1,7 @@
 //! Trace files. The events of a run are streamed to disk in bounded memory, regardless of the run's length.
 //!
 //! ```text
-//! stormglass.trace/2 ⏎      format version
+//! stormglass.trace/3 ⏎      format version
 //! header frame              scenario name, seed, parameters and faults
 //! chunk frame …             a few thousand events each, with their string table
 //! footer frame              fingerprint and number of unrecorded events
@@ -17,6 +17,7 @@ mod read;
 mod tests;
 mod write;
 
+use engine::trace::FaultName;
 use std::io;
 
 use engine::trace::MODEL_VERSION;
@@ -31,7 +32,7 @@ pub use write::TraceWriter;
 
 /// Magic prefix of every trace file. The format version follows it.
 const MAGIC: &str = "stormglass.trace/";
-const VERSION: &str = "2";
+const VERSION: &str = "3";
 
 /// A typical chunk needs about a fifth of the maximum length, which must also fit a header that lists all faults.
 const FRAMES: FrameFormat = FrameFormat {
@@ -58,7 +59,7 @@ pub struct TraceHeader {
     /// Parameter values, for example `n=5 k=2`.
     pub params: String,
     /// Fault names, indexed by fault number.
-    pub faults: Vec<String>,
+    pub faults: Vec<FaultName>,
 }
 
 impl TraceHeader {

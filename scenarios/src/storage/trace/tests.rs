@@ -18,7 +18,7 @@ fn header() -> TraceHeader {
         name: "story".to_owned(),
         seed: 42,
         params: "n=3".to_owned(),
-        faults: vec!["faults[0]: a crash".to_owned()],
+        faults: vec![engine::trace::FaultName::new("faults[0]", "a crash")],
     }
 }
 
@@ -171,13 +171,12 @@ fn encoding_matches_golden_bytes() {
     let bytes = encode(&sample_trace());
     let hex: String = bytes.iter().map(|byte| format!("{byte:02x}")).collect();
     let expected = "\
-        73746f726d676c6173732e74726163652f320a210000004717ca397ffe410400070573746f72792a036e3d3301\
-        126661756c74735b305d3a2061206372617368d5000000b796ce308240026c01030361636b0568656c6c6f0773\
-        70c3a4746572140101c0843d0100000101f0d04802020201010102f0d0480005000101000102f0d04801060001\
-        02000103f0d0480207020101000103f0d048000e0180c6868f010104f0d04801030100c0cae706010104f0d048\
-        0201000105f0d048000402020106000105f0d0480104020201080106f0d0480208000106f0d0480009000107f0\
-        d048010a000107f0d048ffffffff0f0b000108f0d048000c000108f0d048010f010109f0d0480210010109f0d0\
-        48001100010af0d048011202010af0d048020d050000002e2f9a16577aac7e02edfd0305";
+        73746f726d676c6173732e74726163652f330a20000000227076816362716500070573746f72792a036e3d3301096661756c74735b30\
+        5d0761206372617368d5000000b796ce308240026c01030361636b0568656c6c6f077370c3a4746572140101c0843d0100000101f0d0\
+        4802020201010102f0d0480005000101000102f0d0480106000102000103f0d0480207020101000103f0d048000e0180c6868f010104\
+        f0d04801030100c0cae706010104f0d0480201000105f0d048000402020106000105f0d0480104020201080106f0d0480208000106f0\
+        d0480009000107f0d048010a000107f0d048ffffffff0f0b000108f0d048000c000108f0d048010f010109f0d0480210010109f0d048\
+        001100010af0d048011202010af0d048020d050000002e2f9a16577aac7e02edfd0305";
     assert_eq!(hex, expected);
 }
 
@@ -247,11 +246,11 @@ fn distinguishes_non_traces_other_versions_and_truncation() {
         ("# a text\n that is long enough", "not a trace file"),
         (
             "stormglass.trace/1\n....",
-            "the trace has format version 1, but this build reads version 2 (run the scenario again)",
+            "the trace has format version 1, but this build reads version 3 (run the scenario again)",
         ),
         (
             "stormglass.trace/23\n....",
-            "the trace has format version 23, but this build reads version 2 (run the scenario again)",
+            "the trace has format version 23, but this build reads version 3 (run the scenario again)",
         ),
         (
             "",
@@ -381,7 +380,7 @@ proptest! {
 
     #[test]
     fn random_bytes_are_rejected(bytes in vec(any::<u8>(), 0..300)) {
-        let mut file = b"stormglass.trace/2\n".to_vec();
+        let mut file = b"stormglass.trace/3\n".to_vec();
         file.extend(bytes);
         prop_assert!(read(&file).is_err());
     }

@@ -42,7 +42,7 @@ use super::schedule::{ScheduledEvent, Scheduler};
 use super::setup::{Limits, Setup};
 use super::timers::Timers;
 use super::workload::{JobSchedule, Workload};
-use crate::trace::{Recorder, StringId, TraceEvent, TraceEventKind};
+use crate::trace::{Recorder, RequestOrigin, StringId, TraceEvent, TraceEventKind};
 
 /// The state of one run. `C` is a concrete cluster type during construction, and `dyn Cluster` in the code that
 /// executes the run.
@@ -266,8 +266,12 @@ impl AnyEngine<'_> {
 
     /// Issues the `n`-th request (counting from 0) of a job to a node.
     pub(super) fn issue_job_request(&mut self, node: NodeId, job: u32, n: u64) {
-        let number = self.workload.request_number(job, node, n);
-        let (slot, hash) = self.cluster.create_request(job, number);
+        let repetition = self.workload.request_number(job, node, n);
+        let (slot, hash) = self.cluster.create_request(job, repetition);
+        let event = self.event_log.last_event() + 1;
+        if let Some(recorder) = self.event_log.recorder() {
+            recorder.record_origin(event, RequestOrigin { job, repetition });
+        }
         self.deliver_request(node, slot, hash);
     }
 

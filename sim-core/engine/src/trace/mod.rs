@@ -22,7 +22,9 @@ pub mod text;
 
 pub use fields::EventFields;
 pub use first_difference::first_difference;
-pub use record::{DropReason, StringId, Trace, TraceEvent, TraceEventKind, ValueInfo};
+pub use record::{
+    DropReason, FaultName, RequestOrigin, StringId, Trace, TraceEvent, TraceEventKind, ValueInfo,
+};
 pub use recorder::{EVENTS_PER_CHUNK, Recorder, TraceSink};
 
 /// The version of the simulation model. Within one version, a scenario and a seed produce the same trace on every

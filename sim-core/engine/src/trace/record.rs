@@ -1,5 +1,8 @@
 //! The data model of a trace and its events.
 
+use std::collections::BTreeMap;
+use std::fmt;
+
 use kernel::id::NodeId;
 use kernel::time::{SimDuration, SimTime};
 use serde::{Deserialize, Serialize};
@@ -315,12 +318,52 @@ pub struct Trace {
     /// The facts about the summarized values, indexed by [`StringId`]. Trace files do not store them.
     #[serde(skip)]
     pub values: Vec<ValueInfo>,
-    /// The description of each fault, such as `faults[0]: after 2 sends`, by fault index.
-    pub faults: Vec<String>,
+    /// The origin of each workload request, by event ID. Trace files do not store them.
+    #[serde(skip)]
+    pub requests: BTreeMap<u64, RequestOrigin>,
+    /// The name of each fault, by fault index.
+    pub faults: Vec<FaultName>,
     /// The role of each node, such as `broker`. Empty if all nodes have the same role or the roles are unknown.
     pub roles: Vec<String>,
     /// The number of events omitted at the end because the recording limit was reached.
     pub unrecorded_events: u64,
+}
+
+/// The workload job that issued a request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct RequestOrigin {
+    /// The index of the job.
+    pub job: u32,
+    /// The index of the request among those of the job.
+    pub repetition: u64,
+}
+
+/// The name of a fault, which is displayed as `faults[0]: crash after 2 sends`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FaultName {
+    /// The path of the fault in the scenario: `faults[0]`.
+    pub id: String,
+    /// The action and timing: `crash after 2 sends`. May be empty.
+    pub description: String,
+}
+
+impl FaultName {
+    /// Creates a name from its two parts.
+    pub fn new(id: impl Into<String>, description: impl Into<String>) -> FaultName {
+        FaultName {
+            id: id.into(),
+            description: description.into(),
+        }
+    }
+}
+
+impl fmt::Display for FaultName {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.description.as_str() {
+            "" => f.write_str(&self.id),
+            description => write!(f, "{}: {description}", self.id),
+        }
+    }
 }
 
 /// The facts about a value that analyses need, so that they do not depend on the wording of its summary.
@@ -355,17 +398,18 @@ impl Trace {
 
     /// Returns the description of the fault with the given index.
     #[must_use]
-    pub fn fault_description(&self, fault: u32) -> &str {
+    pub fn fault_description(&self, fault: u32) -> String {
         self.faults
             .get(fault as usize)
-            .map_or("the network", String::as_str)
+            .map_or_else(|| "the network".to_owned(), ToString::to_string)
     }
 
     /// Returns the ID of the fault with the given index, such as `faults[0]` or `network.loss`.
     #[must_use]
     pub fn fault_id(&self, fault: u32) -> &str {
-        let name = self.fault_description(fault);
-        name.split(':').next().unwrap_or(name)
+        self.faults
+            .get(fault as usize)
+            .map_or("the network", |name| &name.id)
     }
 
     /// Returns the display name of a node: `n0`, or `n0 broker` if the nodes have roles.

@@ -1,12 +1,13 @@
 //! Records the events of a run in memory or streams them to a sink.
 
+use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::ops::ControlFlow;
 
 use kernel::summary::MAX_SUMMARY_CHARS;
 
 use super::interner::Interner;
-use super::{StringId, Trace, TraceEvent, ValueInfo};
+use super::{FaultName, RequestOrigin, StringId, Trace, TraceEvent, ValueInfo};
 
 /// The maximum number of events passed to a sink in one call.
 pub const EVENTS_PER_CHUNK: usize = 4_096;
@@ -47,7 +48,8 @@ pub struct Recorder<'s> {
     events: Vec<TraceEvent>,
     strings: Interner,
     values: Vec<ValueInfo>,
-    faults: Vec<String>,
+    requests: BTreeMap<u64, RequestOrigin>,
+    faults: Vec<FaultName>,
     include_details: bool,
     /// The number of events that can still be recorded.
     remaining: usize,
@@ -77,7 +79,7 @@ impl<'s> Recorder<'s> {
 
     /// Sets the fault descriptions, by fault index.
     #[must_use]
-    pub fn with_faults(mut self, faults: Vec<String>) -> Recorder<'s> {
+    pub fn with_faults(mut self, faults: Vec<FaultName>) -> Recorder<'s> {
         self.faults = faults;
         self
     }
@@ -103,6 +105,13 @@ impl<'s> Recorder<'s> {
         self.events.push(event);
         if self.events.len() >= EVENTS_PER_CHUNK {
             self.flush();
+        }
+    }
+
+    /// Records the origin of the request with the given event ID, if the trace is kept in memory.
+    pub(crate) fn record_origin(&mut self, event: u64, origin: RequestOrigin) {
+        if self.remaining > 0 && matches!(self.destination, Destination::Memory) {
+            self.requests.insert(event, origin);
         }
     }
 
@@ -159,6 +168,7 @@ impl<'s> Recorder<'s> {
                 events: self.events,
                 strings: self.strings.into_inner(),
                 values: self.values,
+                requests: self.requests,
                 faults: self.faults,
                 roles: Vec::new(),
                 unrecorded_events: self.unrecorded_events,

@@ -161,7 +161,7 @@ impl Display for Line<'_> {
             | TraceEventKind::Fault(fault)
             | TraceEventKind::FaultEnd(fault)
             | TraceEventKind::Absent(fault)
-            | TraceEventKind::Join(fault) => f.write_str(trace.fault_description(fault)),
+            | TraceEventKind::Join(fault) => f.write_str(&trace.fault_description(fault)),
             TraceEventKind::Panic => f.write_str("the protocol panicked"),
         }
     }

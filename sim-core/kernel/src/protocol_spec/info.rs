@@ -28,9 +28,11 @@ pub struct ProtocolInfo {
     /// omit them.
     pub not_guaranteed: &'static [&'static str],
     /// The names of the marks that can explain a violation, such as an expired timeout or a
-    /// truncated log. If the description of such a mark names a setting in backticks, a minimized scenario shows that
-    /// setting.
+    /// truncated log.
     pub warning_marks: &'static [&'static str],
+    /// Pairs of a warning mark and the setting that controls it. If the mark occurs in a minimized scenario, the scenario
+    /// shows the setting even if it has its default value.
+    pub warning_settings: &'static [(&'static str, &'static str)],
     /// The gauges that the protocol reports, such as a queue length: `Metric::gauge(name, meaning)`.
     pub gauges: &'static [Metric],
     /// The template for new scenarios that use this protocol.
@@ -56,6 +58,7 @@ impl ProtocolInfo {
             fault_free_only: &[],
             not_guaranteed: &[],
             warning_marks: &[],
+            warning_settings: &[],
             gauges: &[],
             template: Template::DEFAULT,
             shorthand: None,

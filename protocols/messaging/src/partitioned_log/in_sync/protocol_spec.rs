@@ -75,6 +75,11 @@ impl ProtocolSpec for InSyncSettings {
             "unclean_election",
             "truncated",
         ],
+        warning_settings: &[
+            ("poll_overdue", "poll_max"),
+            ("offset_reset_to_latest", "offset_reset"),
+            ("offset_missing", "offset_reset"),
+        ],
         gauges: &[
             PartitionedLogSettings::INFO.gauges[0],
             PartitionedLogSettings::INFO.gauges[1],
