@@ -70,6 +70,9 @@ impl KnownFailure {
             return format!("was skipped: it conflicts with an edit of `{field}`");
         }
         let status = match self.verdict {
+            _ if self.skipped == Some(SkipReason::Incompatible) => {
+                "was skipped: its faults or requests do not fit the edited scenario"
+            }
             _ if self.skipped.is_some() => "was skipped: the scenario does not have its assertion",
             Exit::Success => "passes now",
             Exit::Usage => "is no longer valid",

@@ -6,6 +6,7 @@
 //! injected faults. After the user edits the scenario, those changes are applied to the edited version.
 
 use super::Scenario;
+use super::{Assertion, AssertionKind};
 use crate::syntax::fields::Fields;
 use crate::syntax::file::FileReference;
 use crate::syntax::forms::{list, structure};
@@ -106,13 +107,61 @@ impl Scenario {
                     None => tree.remove(name),
                 }
             }
+            // A corrected deadline or bound is a fix too.
+            let corrected = |saved: &'_ Assertion| {
+                let is_same = |it: &&Assertion| match (&it.kind, &saved.kind) {
+                    (
+                        AssertionKind::Eventually { property: a, .. },
+                        AssertionKind::Eventually { property: b, .. },
+                    ) => a == b,
+                    (
+                        AssertionKind::Metric {
+                            expr: a,
+                            comparison: x,
+                            ..
+                        },
+                        AssertionKind::Metric {
+                            expr: b,
+                            comparison: y,
+                            ..
+                        },
+                    ) => (a, x) == (b, y),
+                    _ => false,
+                };
+                let same = current
+                    .expect
+                    .iter()
+                    .filter(|it| it.is_enabled())
+                    .filter(is_same);
+                RonValue::text(
+                    &same
+                        .min_by_key(|it| it.text != saved.text)
+                        .unwrap_or(saved)
+                        .text,
+                )
+            };
+            tree.set(
+                "expect",
+                RonValue::List(
+                    self.expect
+                        .iter()
+                        .filter(|it| it.is_enabled())
+                        .map(corrected)
+                        .collect(),
+                ),
+            );
             return Ok(tree);
         };
         if original.scenario == checksum(&current.searched_fields()) {
             return Ok(saved);
         }
         tree.set("seed", to_unquoted_ron(&original.seed));
-        for change in &original.changes {
+        // The event limit of a search fits only the scenario that it was computed for.
+        for change in original
+            .changes
+            .iter()
+            .filter(|it| it.path != "stop.events")
+        {
             // The user's limits can replace those of the search, because they do not change the events.
             if change.apply(&mut tree, &saved).is_none() && !change.path.starts_with("stop.") {
                 return Err(&change.path);

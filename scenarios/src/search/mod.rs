@@ -57,6 +57,8 @@ pub enum SkipReason {
     Edited(String),
     /// The scenario does not assert the property or metric that failed.
     NotAsserted,
+    /// The changes make the edited scenario invalid, for example because a fault targets a node that was removed.
+    Incompatible,
 }
 
 /// The context needed to parse a modified scenario.
@@ -72,7 +74,7 @@ pub struct ScenarioLoader<'s> {
 
 impl ScenarioLoader<'_> {
     /// Applies the changes of a saved failure to the `current` scenario, which may contain a fix, and runs the result.
-    /// `text` is the content of the file at `path`. Returns `None` if the file or the result is invalid.
+    /// `text` is the content of the file at `path`. Returns `None` if the file is invalid.
     #[must_use]
     pub fn rerun_saved_failure(
         &self,
@@ -90,17 +92,23 @@ impl ScenarioLoader<'_> {
             Ok(tree) => tree.map_file_names(&|file| file.path_from(directory)),
             Err(field) => return Some(Err(SkipReason::Edited(field.to_owned()))),
         };
-        let mut scenario = self.read(&tree).or_else(|| {
+        let scenario = self.read(&tree).or_else(|| {
             // A fix can require more nodes than the minimized scenario has.
             tree.set("nodes", RonValue::Leaf(current.nodes.to_string()));
             self.read(&tree)
-        })?;
+        });
+        let Some(mut scenario) = scenario else {
+            return Some(Err(SkipReason::Incompatible));
+        };
         // The other assertions may not apply to this run, which has additional faults or a smaller workload.
         let subjects = run_without_explanations(&saved, false).assertions;
         let decide =
             |scenario: &Scenario| verdict_on(&run_without_explanations(scenario, false), &subjects);
         let verdict = decide(&scenario);
-        if verdict != Ok(Verdict::Inconclusive) {
+        let may_fail_later = verdict == Ok(Verdict::Pass)
+            && scenario.stop.at < current.stop.at
+            && subjects.iter().all(|it| it.class == AssertionClass::Always);
+        if verdict != Ok(Verdict::Inconclusive) && !may_fail_later {
             return Some(verdict);
         }
         // The saved run stops right after its violation, which can be too early to decide anything else.
