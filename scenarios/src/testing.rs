@@ -102,11 +102,16 @@ fn run_file(registry: &Registry, path: &Path) -> Vec<TestRun> {
         let Some(scenario) = result.scenario else {
             panic!("{}", errors.join("\n"))
         };
-        let run = run(&scenario, RunOptions::default());
+        let options = RunOptions {
+            skip_explanations: true,
+            ..RunOptions::default()
+        };
+        let explained = || run(&scenario, RunOptions::default());
+        let run = run(&scenario, options);
         assert!(
             run.verdict == Verdict::Pass,
             "{}",
-            describe_failure(&scenario, &run)
+            describe_failure(&scenario, &explained())
         );
         TestRun { scenario, run }
     })
@@ -156,7 +161,7 @@ impl TestRun {
         &self.scenario
     }
 
-    /// Returns the run.
+    /// Returns the run. Its expected violations are not explained.
     #[must_use]
     pub const fn run(&self) -> &Run {
         &self.run

@@ -51,8 +51,8 @@ fn failure_is_minimized_explained_and_kept_as_a_regression_test() {
     let message = panic_message(|| check(&directory).seeds(20000).assert_passes());
     for expected in [
         "// Minimized scenario that violates: uniform_agreement",
-        "its last file operation was `write ",
-        "restarted without some of the writes that it had not synced",
+        "wrote to disk: write ",
+        "unsynced_writes_lost",
     ] {
         assert!(message.contains(expected), "{message}");
     }

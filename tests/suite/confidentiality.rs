@@ -72,19 +72,9 @@ fn an_eavesdropper_captures_exactly_its_links_during_its_interval() {
     let captured: Vec<u64> = captured.map(|event| event.id).collect();
     let run = multicast(fields, false);
     assert_eq!(run.faults[0].fired, captured.len() as u64);
-    let last = run.assertions[0]
-        .explanation
-        .last()
-        .expect("the violation should be explained");
-    assert_eq!(
-        (last.event, last.cause.as_deref()),
-        (captured[0], Some("faults[0]"))
-    );
-    assert!(
-        last.text.contains("an eavesdropper between node"),
-        "{}",
-        last.text
-    );
+    let steps = &run.assertions[0].explanation;
+    assert_eq!(steps[0].cause.as_deref(), Some("faults[0]"));
+    assert!(steps.iter().any(|it| it.event == captured[0]), "{steps:#?}");
 }
 
 #[test]

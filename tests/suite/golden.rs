@@ -61,7 +61,13 @@ fn run_file(file: &Path, max_events: u64) -> Vec<LibraryRun> {
         let mut scenario = scenario.unwrap_or_else(|| panic!("{file:?}: {:?}", parsed.diagnostics));
         let limit = scenario.stop.events;
         scenario.stop.events = limit.min(max_events);
-        let run = run(&scenario, RunOptions::default());
+        let run = run(
+            &scenario,
+            RunOptions {
+                skip_explanations: true,
+                ..RunOptions::default()
+            },
+        );
         scenario.stop.events = limit;
         let is_prefix = run.stop_reason == StopReason::Events && limit > max_events;
         assert!(

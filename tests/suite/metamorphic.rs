@@ -12,7 +12,7 @@ use crate::golden::library_runs;
 const SHORT_RUN_EVENTS: u64 = 400;
 
 /// Parses a scenario again with additional faults. Returns `None` if the faults make it invalid.
-fn with_faults(path: &Path, scenario: &Scenario, extra_faults: &[&str]) -> Option<Scenario> {
+pub fn with_faults(path: &Path, scenario: &Scenario, extra_faults: &[&str]) -> Option<Scenario> {
     let scripted_faults = scenario
         .faults
         .iter()
@@ -30,7 +30,7 @@ fn with_faults(path: &Path, scenario: &Scenario, extra_faults: &[&str]) -> Optio
     read(&sources, file, &overrides, builtin_registry().entries()).scenario
 }
 
-fn execute(scenario: &Scenario) -> Run {
+pub fn execute(scenario: &Scenario) -> Run {
     let options = RunOptions {
         skip_explanations: true,
         ..RunOptions::default()

@@ -176,7 +176,7 @@ fn a_panic_is_reported_with_its_event() {
         .collect();
     for step in [
         "node 0 received the request",
-        "node 0 sent",
+        "the failure needs no fault",
         "node 1 received",
     ] {
         assert!(

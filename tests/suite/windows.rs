@@ -68,7 +68,7 @@ fn stale_read_report_names_missed_write() {
     };
     assert!(mentions(&["node 0 delivered", "new"]), "{explanation:#?}");
     assert!(
-        mentions(&["from node 0 to node 3", "not received until", "new"]),
+        mentions(&["2.002s  node 4 received Store", "new"]),
         "{explanation:#?}"
     );
 }

@@ -202,7 +202,7 @@ fn explanations_name_the_cause() {
         ),
         (
             "run split-brain --variant two-crashes --no-expect-violation",
-            "the same violation occurs without faults[0]",
+            "the failure needs no fault",
         ),
         (
             "run retry-storm --expect success_ratio>=1",

@@ -8,6 +8,7 @@ use super::breakdown;
 use super::cluster::property_assertions;
 use super::plan::FaultWording;
 use super::time_series::TimeSeries;
+use super::{Causes, FaultReport};
 use super::{Verdict, format_instant};
 use crate::confidentiality;
 use crate::format::{
@@ -75,7 +76,9 @@ pub struct AssertionResult {
     /// Set if a gauge exceeded its bound. Holds the time at which the gauge last rose above zero, and the moment of its
     /// peak.
     pub peak: Option<(SimTime, Moment)>,
-    /// The explanation of the violation, in causal order.
+    /// The faults that the violation needs, if they were established.
+    pub causes: Option<Causes>,
+    /// The explanation of the violation: its causes, the events that led to it, and the runs without each cause.
     pub explanation: Vec<ExplanationStep>,
     /// The location of the assertion in the scenario file.
     pub span: SourceSpan,
@@ -92,6 +95,26 @@ pub struct ExplanationStep {
     pub cause: Option<String>,
     /// The location of `cause` in the scenario file.
     pub span: Option<SourceSpan>,
+}
+
+impl ExplanationStep {
+    /// Returns a step that refers to no event.
+    pub(super) fn note(text: impl Into<String>) -> ExplanationStep {
+        ExplanationStep {
+            event: 0,
+            text: text.into(),
+            cause: None,
+            span: None,
+        }
+    }
+
+    pub(super) fn caused_by(self, fault: Option<&FaultReport>) -> ExplanationStep {
+        ExplanationStep {
+            cause: fault.map(|it| it.id.clone()),
+            span: fault.and_then(|it| it.span),
+            ..self
+        }
+    }
 }
 
 impl AssertionResult {
@@ -420,6 +443,7 @@ fn empty_result(assertion: &Assertion, subject: &str) -> AssertionResult {
         detected_at: None,
         slowest: None,
         peak: None,
+        causes: None,
         explanation: vec![],
         span: assertion.span,
     }

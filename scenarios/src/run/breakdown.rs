@@ -23,7 +23,7 @@ pub(super) fn break_down_shortfall(metrics: &Metrics, metric: &str) -> Option<Ex
     };
     let metric = metrics.port_metrics.iter().find(|it| it.name == metric)?;
     let parts: Vec<String> = metric.breakdown.iter().filter_map(part).collect();
-    (!parts.is_empty()).then(|| step_without_event(parts.join(", ")))
+    (!parts.is_empty()).then(|| ExplanationStep::note(parts.join(", ")))
 }
 
 /// Maximum number of message kinds that are listed individually.
@@ -47,7 +47,7 @@ fn by_message_kind(metrics: &Metrics, metric: &str) -> Option<ExplanationStep> {
     if all.len() > KINDS_MAX {
         parts.push(format!("{} more kinds", all.len() - KINDS_MAX));
     }
-    (!parts.is_empty()).then(|| step_without_event(parts.join(", ")))
+    (!parts.is_empty()).then(|| ExplanationStep::note(parts.join(", ")))
 }
 
 /// Breaks down a count by acting node and target node, highest total first: `by node 2: 3 for node 0, 1 for node 1`.
@@ -74,15 +74,5 @@ fn by_node_pair(metrics: &Metrics, metric: &str) -> Option<ExplanationStep> {
     if by_actor.len() > NODES_MAX {
         parts.push(format!("{} more nodes", by_actor.len() - NODES_MAX));
     }
-    (!parts.is_empty()).then(|| step_without_event(parts.join("; ")))
-}
-
-/// Returns an explanation step that does not refer to an event.
-const fn step_without_event(text: String) -> ExplanationStep {
-    ExplanationStep {
-        event: 0,
-        text,
-        cause: None,
-        span: None,
-    }
+    (!parts.is_empty()).then(|| ExplanationStep::note(parts.join("; ")))
 }

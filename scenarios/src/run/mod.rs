@@ -7,13 +7,12 @@
 
 mod assertions;
 mod breakdown;
+mod causes;
 mod cluster;
-mod counterfactual;
 mod distributed;
 mod explain;
 mod fault_notes;
 mod limitations;
-mod metric_explanations;
 mod plan;
 mod playback;
 mod replications;
@@ -38,6 +37,7 @@ use crate::metrics::Metrics;
 
 pub use crate::engine_builder::{EncodedObservation, Keys, RecordedObservation, SharedHistory};
 pub use assertions::{AssertionResult, AssertionStatus, ExplanationStep};
+pub use causes::{Cause, Causes, Minimality, Occurrence, run_with_only};
 pub use cluster::keys_from_seed;
 use cluster::{RecordingOptions, build_cluster, enable_recording};
 pub(crate) use cluster::{may_duplicate, property_assertions};
@@ -56,8 +56,6 @@ pub use time_series::TimeSeries;
 const RECORDED_MAX: usize = 100_000;
 /// Maximum number of events kept in memory with `trace: Full`, or when a run is repeated to explain a failure.
 const RECORDED_FULL_MAX: usize = 2_000_000;
-/// Estimated memory per event while building an explanation, in bytes: the event, its text and the causal index.
-const BYTES_PER_EVENT: u64 = 160;
 /// The options that record a full trace in memory.
 const FULL_RECORDING: RecordingOptions = RecordingOptions {
     details: true,
@@ -128,6 +126,12 @@ pub struct FaultReport {
     pub description: String,
     /// The number of times the fault fired.
     pub fired: u64,
+    /// The first effect of the fault.
+    pub first: Option<Moment>,
+    /// The number of the fault in traces.
+    pub number: u32,
+    /// Whether the fault is a script that determines the order of events.
+    pub is_schedule: bool,
     /// Whether it is acceptable for the fault never to fire.
     pub is_optional: bool,
     /// The location of the fault in the scenario file.
@@ -308,32 +312,64 @@ fn run_on<'s>(
     let SimulationResult {
         outcome,
         sampler,
-        mut panicked,
+        panicked,
     } = simulate(&mut engine, scenario, recording, activity, sampler);
     drop(engine);
     if let (Some(sink), Some(trace)) = (deferred_sink, &outcome.trace) {
         trace.write_to(sink);
     }
     let has_timed_out = panicked.as_ref().is_some_and(|it| it.is_timeout);
-    let mut divergence = (options.check_determinism && is_reproducible && !has_timed_out)
+    let divergence = (options.check_determinism && is_reproducible && !has_timed_out)
         .then(|| find_divergence(scenario, level, &outcome))
         .flatten();
     let mut metrics =
         Metrics::from_outcome(&outcome, scenario.nodes, None, scenario.port_metrics());
-    metrics.steps = communication_steps(scenario, &outcome, &metrics);
+    metrics.steps = communication_steps(scenario, &outcome, &metrics, &|_| ());
     let time_series = sampler.finish(scenario, metrics);
-    let mut assertions = evaluate_assertions(scenario, &outcome, &time_series, panicked.as_ref());
-    if !options.skip_explanations && divergence.is_none() && !has_timed_out {
-        metric_explanations::explain(scenario, outcome.end_time, &mut assertions);
-        divergence = explain(scenario, &outcome, &mut assertions, panicked.as_mut()).err();
-    }
+    let assertions = evaluate_assertions(scenario, &outcome, &time_series, panicked.as_ref());
     let evaluation = Evaluation {
         time_series,
         assertions,
         panicked,
         divergence,
     };
-    evaluation.into_run(scenario, outcome, options)
+    let mut run = evaluation.into_run(scenario, outcome, &options);
+    if !options.skip_explanations && run.divergence.is_none() && !has_timed_out {
+        explain::explain(scenario, &mut run, is_reproducible);
+    }
+    run
+}
+
+/// Runs the scenario after `adjust` has modified its setup, and evaluates the assertions.
+fn rerun_and_evaluate(
+    scenario: &Scenario,
+    recording: Option<RecordingOptions>,
+    adjust: impl Fn(&mut Setup) + Sync,
+) -> Run {
+    let sampler = MetricSampler::new(scenario, false);
+    let SimulationResult {
+        outcome,
+        sampler,
+        panicked,
+    } = rerun(
+        scenario,
+        recording,
+        LatencyMode::Configured,
+        sampler,
+        &adjust,
+    );
+    let mut metrics =
+        Metrics::from_outcome(&outcome, scenario.nodes, None, scenario.port_metrics());
+    metrics.steps = communication_steps(scenario, &outcome, &metrics, &adjust);
+    let time_series = sampler.finish(scenario, metrics);
+    let assertions = evaluate_assertions(scenario, &outcome, &time_series, panicked.as_ref());
+    Evaluation {
+        time_series,
+        assertions,
+        panicked,
+        divergence: None,
+    }
+    .into_run(scenario, outcome, &RunOptions::default())
 }
 
 /// Evaluates the outcome of a real-time run and explains violations from its full trace.
@@ -349,26 +385,16 @@ pub fn evaluate_outcome(
 ) -> Run {
     let metrics = Metrics::from_outcome(&outcome, scenario.nodes, steps, scenario.port_metrics());
     let time_series = MetricSampler::default().finish(scenario, metrics);
-    let mut assertions = evaluate_assertions(scenario, &outcome, &time_series, panicked.as_ref());
-    if let Some(trace) = outcome
-        .trace
-        .as_ref()
-        .filter(|trace| trace.unrecorded_events == 0)
-    {
-        explain::explain(
-            scenario,
-            (trace, u64::MAX),
-            &outcome.faults,
-            &mut assertions,
-        );
-    }
+    let assertions = evaluate_assertions(scenario, &outcome, &time_series, panicked.as_ref());
     let evaluation = Evaluation {
         time_series,
         assertions,
         panicked,
         divergence: None,
     };
-    evaluation.into_run(scenario, outcome, RunOptions::default())
+    let mut run = evaluation.into_run(scenario, outcome, &RunOptions::default());
+    explain::explain(scenario, &mut run, false);
+    run
 }
 
 /// Returns the name of each fault in a trace, indexed by fault number: `faults[0]: crash after 2 sends`.
@@ -415,14 +441,14 @@ fn evaluate_assertions(
 }
 
 impl Evaluation {
-    fn into_run(self, scenario: &Scenario, outcome: SimOutcome, options: RunOptions) -> Run {
+    fn into_run(self, scenario: &Scenario, outcome: SimOutcome, options: &RunOptions) -> Run {
         let Evaluation {
             time_series,
             mut assertions,
-            mut panicked,
+            panicked,
             divergence,
         } = self;
-        substitute_names(scenario, &mut assertions, panicked.as_mut());
+        substitute_names(scenario, &mut assertions);
         let mut faults = plan::fault_reports(scenario, &outcome.faults);
         fault_notes::annotate(scenario, &outcome, &mut faults);
         let too_many_faulty = too_many_faulty(scenario, &outcome);
@@ -454,27 +480,14 @@ impl Evaluation {
     }
 }
 
-/// Replaces node IDs with their names in the results and their explanations.
-fn substitute_names(
-    scenario: &Scenario,
-    assertions: &mut [AssertionResult],
-    panicked: Option<&mut ProtocolPanic>,
-) {
-    let substitute = |text: &mut String| *text = scenario.names.substitute(text);
-    let mut steps: Vec<_> = panicked
-        .into_iter()
-        .flat_map(|it| &mut it.explanation)
-        .collect();
+/// Replaces node IDs with their names in the results.
+fn substitute_names(scenario: &Scenario, assertions: &mut [AssertionResult]) {
     for result in assertions {
-        substitute(&mut result.detail);
-        if let Some(violation) = &mut result.violation {
-            substitute(&mut violation.message);
+        let message = result.violation.as_mut().map(|it| &mut it.message);
+        for text in message.into_iter().chain([&mut result.detail]) {
+            *text = scenario.names.substitute(text);
         }
-        steps.extend(&mut result.explanation);
     }
-    steps
-        .into_iter()
-        .for_each(|step| substitute(&mut step.text));
 }
 
 /// Checks whether more nodes were faulty than the protocol tolerates. Scenarios that expect a violation are exempt.
@@ -488,87 +501,6 @@ fn too_many_faulty(scenario: &Scenario, outcome: &SimOutcome) -> Option<TooManyF
     is_exceeded.then_some(TooManyFaulty { faulty, tolerance })
 }
 
-/// Adds an explanation to each violation.
-///
-/// An explanation needs a full trace, including timers. If no full trace was recorded, the run is repeated with full
-/// recording, which produces the same events. If the full trace does not fit in memory, only its beginning is used.
-///
-/// Fails if the repeated run differs from the original, because its trace then cannot explain the original violation.
-fn explain(
-    scenario: &Scenario,
-    outcome: &SimOutcome,
-    assertions: &mut [AssertionResult],
-    panicked: Option<&mut ProtocolPanic>,
-) -> Result<(), RunDivergence> {
-    let is_explainable = |result: &AssertionResult| explain::last_relevant_event(result).is_some();
-    if !assertions.iter().any(is_explainable) && panicked.is_none() {
-        return Ok(());
-    }
-    let is_reproducible = scenario.protocol.hosting.is_reproducible();
-    let explain_from_trace = |trace: &Trace, last_known, assertions: &mut [AssertionResult]| {
-        explain::explain(scenario, (trace, last_known), &outcome.faults, assertions);
-        for result in assertions.iter_mut().filter(|_| is_reproducible) {
-            counterfactual::clear_unrelated_faults(scenario, outcome, result);
-        }
-        if let Some(panicked) = panicked {
-            panicked.explanation = explain::explain_panic(scenario, trace, &outcome.faults);
-        }
-    };
-    let recording = outcome.trace.as_ref().filter(|trace| {
-        !is_reproducible || scenario.trace == Level::Full && trace.unrecorded_events == 0
-    });
-    if let Some(trace) = recording {
-        explain_from_trace(trace, u64::MAX, assertions);
-        return Ok(());
-    }
-    let budget = event_budget(scenario, outcome);
-    // If the trace is truncated, a message that is in flight at the cutoff looks lost even though it may still arrive
-    // in time. So explain only the violations in the first half of the trace.
-    let last_known = match outcome.events <= budget {
-        true => u64::MAX,
-        false => budget / 2,
-    };
-    let truncate =
-        |setup: &mut Setup| setup.limits.max_events = setup.limits.max_events.min(budget);
-    let repeated = rerun(
-        scenario,
-        Some(FULL_RECORDING),
-        LatencyMode::Configured,
-        truncate,
-    );
-    if outcome.events < budget && repeated.fingerprint != outcome.fingerprint {
-        return Err(describe_divergence(outcome, &repeated, false));
-    }
-    if let Some(trace) = &repeated.trace {
-        explain_from_trace(trace, last_known, assertions);
-    }
-    let fallback = match outcome.events <= budget {
-        true => "no event in this run caused the violation".to_owned(),
-        false => format!(
-            "no explanation available: the run has {} events, but only the first {budget} fit in memory (use \
-                `stormglass check --shrink` to minimize it)",
-            outcome.events
-        ),
-    };
-    let lacks_explanation =
-        |result: &&mut AssertionResult| is_explainable(result) && result.explanation.is_empty();
-    for result in assertions.iter_mut().filter(lacks_explanation) {
-        result.explanation.push(ExplanationStep {
-            event: 0,
-            text: fallback.clone(),
-            cause: None,
-            span: None,
-        });
-    }
-    Ok(())
-}
-
-/// Returns how many trace events fit in the memory that the node states leave free under the memory limit.
-fn event_budget(scenario: &Scenario, outcome: &SimOutcome) -> u64 {
-    let free = scenario.stop.memory.saturating_sub(outcome.state_bytes);
-    (free / BYTES_PER_EVENT).min(RECORDED_FULL_MAX as u64)
-}
-
 /// Returns the number of communication steps: the time of the last delivery if every message takes one time unit.
 ///
 /// If all latencies are equal, the original run provides the number. If they differ, a second run with unit latency is
@@ -577,6 +509,7 @@ fn communication_steps(
     scenario: &Scenario,
     outcome: &SimOutcome,
     metrics: &Metrics,
+    adjust: &(dyn Fn(&mut Setup) + Sync),
 ) -> Option<u32> {
     if plan::has_uniform_latency(scenario) {
         return Some(outcome.counters.depth);
@@ -589,7 +522,14 @@ fn communication_steps(
     {
         return None;
     }
-    let unit = rerun(scenario, None, LatencyMode::Unit, |_| ());
+    let unit = rerun(
+        scenario,
+        None,
+        LatencyMode::Unit,
+        MetricSampler::default(),
+        adjust,
+    )
+    .outcome;
     (unit.stop_reason != StopReason::Panicked).then_some(unit.counters.depth)
 }
 
@@ -599,19 +539,22 @@ fn find_divergence(
     level: Option<RecordingOptions>,
     first: &SimOutcome,
 ) -> Option<RunDivergence> {
-    let second = rerun(scenario, level, LatencyMode::Configured, |_| ());
+    let second = rerun(
+        scenario,
+        level,
+        LatencyMode::Configured,
+        MetricSampler::default(),
+        &|_| (),
+    )
+    .outcome;
     let is_same = (second.fingerprint, second.events) == (first.fingerprint, first.events);
-    (!is_same).then(|| describe_divergence(first, &second, true))
+    (!is_same).then(|| describe_divergence(first, &second))
 }
 
-/// Describes the divergence of two runs. Compares their traces only if both were recorded with the same options.
-fn describe_divergence(
-    first: &SimOutcome,
-    second: &SimOutcome,
-    same_options: bool,
-) -> RunDivergence {
+/// Describes the divergence of two runs that were recorded with the same options.
+fn describe_divergence(first: &SimOutcome, second: &SimOutcome) -> RunDivergence {
     let fingerprints = [first.fingerprint, second.fingerprint];
-    let (Some(a), Some(b), true) = (&first.trace, &second.trace, same_options) else {
+    let (Some(a), Some(b)) = (&first.trace, &second.trace) else {
         return RunDivergence {
             lines: [None, None],
             fingerprints,

@@ -14,6 +14,7 @@ use kernel::property;
 use super::cluster::property_assertions;
 use super::plan::LatencyMode;
 use super::simulate::{build_engine, isolated, rerun};
+use super::time_series::MetricSampler;
 use super::{AssertionStatus, FULL_RECORDING};
 use crate::format::Scenario;
 
@@ -72,8 +73,10 @@ pub fn playback(scenario: &Scenario) -> Option<Playback> {
         scenario,
         Some(FULL_RECORDING),
         LatencyMode::Configured,
-        |_| (),
-    );
+        MetricSampler::default(),
+        &|_| (),
+    )
+    .outcome;
     let trace = outcome.trace.filter(|trace| trace.unrecorded_events == 0)?;
     let mut playback = Playback {
         trace,

@@ -156,20 +156,21 @@ pub(super) fn build_engine<'s>(scenario: &Scenario) -> Box<AnyEngine<'s>> {
     scenario.protocol.spec.build_engine(cluster)
 }
 
-/// Simulates the scenario on a new engine after `adjust` has modified the setup, without taking metric snapshots.
+/// Simulates the scenario on a new engine after `adjust` has modified the setup.
 pub(super) fn rerun(
     scenario: &Scenario,
     recording: Option<RecordingOptions>,
     latency: LatencyMode,
-    adjust: impl FnOnce(&mut Setup) + Send,
-) -> SimOutcome {
+    sampler: MetricSampler,
+    adjust: &(dyn Fn(&mut Setup) + Sync),
+) -> SimulationResult {
     isolated(scenario, || {
         let mut experiment = build_cluster(scenario, latency, keys_from_seed(scenario.seed));
         adjust(&mut experiment.setup);
         let mut engine = scenario.protocol.spec.build_engine(experiment);
         let recording = recording.map(|options| (options, None));
-        let sampler = MetricSampler::default();
-        simulate(&mut engine, scenario, recording, None, sampler).outcome
+        engine.skip_recovery_times();
+        simulate(&mut engine, scenario, recording, None, sampler)
     })
 }
 

@@ -118,14 +118,14 @@ impl<'s> Context<'s> {
 
     /// Records a diagnostic unless it is a duplicate.
     ///
-    /// An error that suggests no fix gets a valid example of the innermost value around it.
+    /// An error of form, or one that suggests no fix, gets a valid example of the innermost value around it.
     pub(crate) fn report(&self, mut diagnostic: Diagnostic) {
         let at = diagnostic.span;
         let encloses = |span: &SourceSpan| {
             span.source == at.source && span.start <= at.start && at.end <= span.end
         };
         if diagnostic.severity == Severity::Error
-            && diagnostic.help.is_none()
+            && (diagnostic.help.is_none() || diagnostic.code == Code::S104)
 // Conflicts and unknown nodes have the right form.
 && !matches!(diagnostic.code, Code::S106 | Code::S120)
             && self.diagnostic_count() < DIAGNOSTICS_MAX

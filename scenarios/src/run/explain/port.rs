@@ -3,72 +3,50 @@
 
 use kernel::id::NodeId;
 use kernel::port_spec::ViolatedBound;
-use kernel::time::SimTime;
+use kernel::time::{Moment, SimTime};
 
-use super::cluster::{build_cluster, keys_from_seed};
-use super::plan::LatencyMode;
-use super::simulate::isolated;
-use super::{AssertionResult, ExplanationStep, SharedHistory};
-use crate::engine_builder::Experiment;
+use crate::engine_builder::{Experiment, SharedHistory};
 use crate::format::{Assertion, AssertionKind, Comparison, Scenario, TimeWindow};
 use crate::metrics::split_label;
+use crate::run::causes::{Cause, keep_only};
+use crate::run::cluster::{build_cluster, keys_from_seed};
+use crate::run::plan::LatencyMode;
+use crate::run::simulate::isolated;
 
 /// The number of parts in which the run is repeated. The observations of one part are in memory at a time.
 const PARTS: u64 = 1000;
 
-/// Replaces the explanation of each violated bound that the port can explain. `end` is the end of the run.
-pub(super) fn explain(scenario: &Scenario, end: SimTime, results: &mut [AssertionResult]) {
+/// Returns the port's explanation of a violated bound in the run with only `causes`, which ends at `end`.
+pub(super) fn explain(
+    scenario: &Scenario,
+    assertion: &Assertion,
+    causes: &[Cause],
+    end: SimTime,
+) -> Option<(Moment, Vec<String>)> {
     isolated(scenario, || {
-        let assertions = scenario.expect.iter().filter(|it| it.is_enabled());
-        let mut explainers: Vec<_> = assertions
-            .zip(results)
-            .filter(|(_, result)| result.is_violation())
-            .filter_map(|(assertion, result)| {
-                Some((
-                    (scenario.protocol.entry.explainer)(&bound(assertion)?)?,
-                    result,
-                ))
-            })
-            .collect();
-        if explainers.is_empty() {
-            return;
-        }
+        let mut explainer = (scenario.protocol.entry.explainer)(&bound(assertion)?)?;
         let (history, keys) = (SharedHistory::default(), keys_from_seed(scenario.seed));
-        let mut engine = scenario.protocol.spec.build_engine(Experiment {
+        let mut experiment = Experiment {
             history: Some(history.clone()),
             ..build_cluster(scenario, LatencyMode::Configured, keys)
-        });
+        };
+        keep_only(&mut experiment.setup, causes);
+        let mut engine = scenario.protocol.spec.build_engine(experiment);
         for part in 1..=PARTS {
             if part == PARTS {
                 engine.run();
             } else {
                 engine.run_until(SimTime::from_nanos(end.as_nanos() / PARTS * part));
             }
-            for recorded in history.take() {
-                explainers
-                    .iter_mut()
-                    .for_each(|(it, _)| it.observe(&recorded));
-            }
+            history.take().iter().for_each(|it| explainer.observe(it));
         }
-        let name = |NodeId(node)| {
+        explainer.finish(&|NodeId(node)| {
             scenario
                 .names
                 .name_of(node)
                 .unwrap_or_else(|| format!("node {node}"))
-        };
-        for (explainer, result) in explainers {
-            if let Some((moment, lines)) = explainer.finish(&name) {
-                let step = |text| ExplanationStep {
-                    event: moment.event,
-                    text,
-                    cause: None,
-                    span: None,
-                };
-                result.explanation = lines.into_iter().map(step).collect();
-                result.slowest = None;
-            }
-        }
-    });
+        })
+    })
 }
 
 fn bound(assertion: &Assertion) -> Option<ViolatedBound<'_>> {

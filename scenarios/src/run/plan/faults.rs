@@ -445,7 +445,7 @@ impl<'a> FaultPlanner<'a> {
     }
 }
 
-fn sampler(distribution: &Delay) -> Sampler {
+pub(in crate::run) fn sampler(distribution: &Delay) -> Sampler {
     distribution
         .sampler()
         .expect("the parser should have validated the delay distribution")

@@ -17,11 +17,9 @@ use kernel::time::SimDuration;
 
 use super::FaultReport;
 use crate::engine_builder::ScheduledJob;
-use crate::format::{
-    RequestInterval, RequestSchedule, Scenario, ScriptedTimer, SourceSpan, StopWhen, Timing,
-};
+use crate::format::{RequestInterval, RequestSchedule, Scenario, ScriptedTimer, StopWhen, Timing};
 
-pub(super) use faults::{FaultWording, PlannedFaults, plan_faults};
+pub(super) use faults::{FaultWording, PlannedFaults, plan_faults, sampler};
 pub(super) use network::{LatencyMode, has_uniform_latency};
 pub use partitions::PartitionLayout;
 pub(super) use partitions::partition_layouts;
@@ -158,6 +156,7 @@ fn all_faults(scenario: &Scenario) -> Vec<Option<FaultReport>> {
                 id: "interleaving".to_owned(),
                 description: "a listed step".to_owned(),
                 is_optional: true,
+                is_schedule: true,
                 span: scenario.spans.interleaving,
                 ..FaultReport::default()
             })
@@ -166,7 +165,9 @@ fn all_faults(scenario: &Scenario) -> Vec<Option<FaultReport>> {
         .chain(network::fault_reports(scenario))
         .chain(interleaving)
         .collect();
-    for fault in all.iter_mut().flatten() {
+    for (number, fault) in (0..).zip(&mut all) {
+        let Some(fault) = fault else { continue };
+        fault.number = number;
         fault.description = scenario.names.substitute(&fault.description);
     }
     all
@@ -190,17 +191,15 @@ pub(crate) fn stable_fault_names(scenario: &Scenario) -> Vec<FaultName> {
     names
 }
 
-/// Returns the source location of each fault, indexed by fault number.
-pub(super) fn fault_spans(scenario: &Scenario) -> Vec<Option<SourceSpan>> {
-    let span_of = |fault: Option<FaultReport>| fault.and_then(|fault| fault.span);
-    all_faults(scenario).into_iter().map(span_of).collect()
-}
-
 /// Returns all faults with the number of times each one fired, network faults first.
 pub(super) fn fault_reports(scenario: &Scenario, counts: &[sim::FaultCount]) -> Vec<FaultReport> {
     let with_count = |(fault, count): (Option<FaultReport>, &sim::FaultCount)| {
         let fired = count.fired;
-        fault.map(|fault| FaultReport { fired, ..fault })
+        fault.map(|fault| FaultReport {
+            fired,
+            first: count.first,
+            ..fault
+        })
     };
     let mut all: Vec<Option<FaultReport>> = all_faults(scenario)
         .into_iter()

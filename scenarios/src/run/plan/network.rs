@@ -242,6 +242,7 @@ pub(super) fn fault_reports(scenario: &Scenario) -> Vec<Option<FaultReport>> {
         all = vec![None; all.len()];
         all[0] = Some(FaultReport {
             id: "network.deliver".to_owned(),
+            is_schedule: true,
             description: "delivers only the listed messages".to_owned(),
             is_optional: true,
             span: None,

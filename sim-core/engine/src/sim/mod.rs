@@ -104,7 +104,7 @@ pub use interleaving::{Interleaving, InterleavingStep, StepAction};
 pub use net::link_trace::{LinkSample, LinkTrace, LinkTraceError};
 pub use net::model::{
     Bandwidth, ChannelFaultNumbers, ChannelModel, ChannelOverride, DelayedMessages, Distances,
-    Loss, NetworkModel, PartialSynchrony, RecordedChannel,
+    Loss, MessageFault, MessageFaultFilter, NetworkModel, PartialSynchrony, RecordedChannel,
 };
 pub use net::script::MessageScript;
 pub use outcome::{

@@ -7,6 +7,7 @@ use kernel::time::{SimDuration, SimTime};
 
 use super::SECOND_DRAW;
 use super::in_flight::Envelope;
+use super::model::MessageFault;
 use super::model::{ChannelModel, DelayedMessages, Loss, NetworkModel, PartialSynchrony};
 use super::script::MessageScript;
 use crate::sim::activity::Activity;
@@ -14,7 +15,7 @@ use crate::sim::cluster::ValueRef;
 use crate::sim::engine::AnyEngine;
 use crate::sim::event_log::EventKind;
 use crate::sim::schedule::ScheduledEvent;
-use crate::trace::{DropReason, StringId, TraceEventKind};
+use crate::trace::{DropReason, StringId, TraceEventKind, ValueInfo};
 
 /// A message copy in transit, with its endpoints and the ordinal for its random draws.
 #[derive(Clone, Copy, Debug)]
@@ -219,12 +220,17 @@ impl AnyEngine<'_> {
         }
         let keys = self.net.keys;
         // Loss occurs after transmission, so a lost message still consumes bandwidth.
-        if self.net.channels.is_lost(departure, &keys, model, copy) {
+        let is_lost = self.net.channels.is_lost(departure, &keys, model, copy);
+        if self.filter_fault(copy, model.fault_numbers.loss, is_lost) {
             return Err(DropReason::Lost(model.fault_numbers.loss));
         }
         let is_corrupted = !model.corrupt.is_never() && {
             let draws = keys.corrupt.at(u64::from(from.0), ordinal);
-            draws.chance(to.0, model.corrupt)
+            self.filter_fault(
+                copy,
+                model.fault_numbers.corrupt,
+                draws.chance(to.0, model.corrupt),
+            )
         };
         if !is_corrupted {
             return Ok(self.propagate(network, model, copy, departure, partition));
@@ -244,6 +250,34 @@ impl AnyEngine<'_> {
             self.set_expected_copies(slot, copies);
         }
         Ok(0)
+    }
+
+    /// Returns whether a fault affects a copy, given the random choice of the channel's model.
+    #[inline]
+    fn filter_fault(
+        &self,
+        Transit { from, to, slot, .. }: Transit,
+        fault: u32,
+        is_sampled: bool,
+    ) -> bool {
+        let Some(filter) = &self.net.model.filter else {
+            return is_sampled;
+        };
+        match self
+            .cluster
+            .describe(ValueRef::Message(self.net.in_flight.get(slot).body))
+        {
+            ValueInfo::Message { payload, .. } => filter.occurs(
+                MessageFault {
+                    fault,
+                    from,
+                    to,
+                    payload,
+                },
+                is_sampled,
+            ),
+            ValueInfo::Tick | ValueInfo::Other => is_sampled,
+        }
     }
 
     /// Returns the scripted additional delay of a copy.
@@ -352,7 +386,10 @@ impl AnyEngine<'_> {
         let at = self.arrival_time(network, model, copy, departure, [delay, extra_delay]);
         let copies = self.schedule_arrival(to, at, slot);
         let key = keys.duplicate;
-        if model.duplicate.is_never() || !key.at(sender, ordinal).chance(to.0, model.duplicate) {
+        let is_sampled = || key.at(sender, ordinal).chance(to.0, model.duplicate);
+        if model.duplicate.is_never()
+            || !self.filter_fault(copy, model.fault_numbers.duplicate, is_sampled())
+        {
             return copies;
         }
         self.record_duplicate(to, slot, model.fault_numbers.duplicate);

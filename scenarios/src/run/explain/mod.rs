@@ -1,0 +1,522 @@
+//! Explains a failure without knowing the protocol. An explanation has three parts:
+//!
+//! 1. A minimal set of causes, which [`super::causes`] establishes by experiment.
+//! 2. The events that lead to the violation in the run with only those causes (`selection.rs`).
+//! 3. The first relevant difference in the run without each cause (`comparison.rs`).
+
+mod comparison;
+mod describe;
+mod port;
+mod selection;
+
+use std::collections::BTreeSet;
+
+use engine::sim::{Distances, Setup};
+use engine::trace::causes::causal_chain;
+use engine::trace::{Trace, TraceEvent, TraceEventKind as Kind};
+use kernel::id::NodeId;
+use kernel::random::{Delay, DrawKey, Purpose};
+use kernel::summary::{node_list, pluralize};
+use kernel::time::{SimDuration, SimTime};
+
+use super::causes::{self, Cause, Causes, Minimality, Occurrence, Target, keep_only};
+use super::cluster::RecordingOptions;
+use super::{
+    AssertionStatus, ExplanationStep, FaultReport, RECORDED_FULL_MAX, RECORDED_MAX, Run,
+    RunDivergence, Verdict, format_instant, plan, rerun_and_evaluate,
+};
+use crate::format::Scenario;
+use comparison::{Comparison, content};
+use selection::{Focus, Selection, ends, is_implied};
+
+/// Estimated memory per recorded event in bytes: the event and its text in two runs, and their comparison.
+const BYTES_PER_EVENT: u64 = 500;
+/// Maximum number of causes whose absence is described.
+const COUNTERFACTUALS_MAX: usize = 3;
+
+/// Explains each violation and the panic of a run. If the run cannot be repeated, only its own trace is used.
+pub(super) fn explain(scenario: &Scenario, run: &mut Run, can_repeat: bool) {
+    let violated = (0..run.assertions.len()).filter(|index| run.assertions[*index].is_violation());
+    let targets: Vec<Target> = violated
+        .map(Target::Assertion)
+        .chain(run.panicked.as_ref().map(|_| Target::Panic))
+        .collect();
+    for target in targets {
+        let explainer = Explainer {
+            scenario,
+            original: run,
+            target,
+        };
+        let causes = can_repeat.then(|| causes::find(scenario, run, target));
+        let steps = match &causes {
+            Some(causes) => explainer.explain_with(causes),
+            None => Ok(explainer.explain_from_own_trace()),
+        };
+        let mut steps = match steps {
+            Ok(steps) => steps,
+            Err(divergence) => {
+                (run.verdict, run.divergence) = (Verdict::Nondeterministic, Some(divergence));
+                return;
+            }
+        };
+        steps.dedup_by(|a, b| a.text == b.text && a.cause == b.cause);
+        steps
+            .iter_mut()
+            .for_each(|it| it.text = scenario.names.substitute(&it.text));
+        if let Target::Assertion(index) = target {
+            (
+                run.assertions[index].explanation,
+                run.assertions[index].causes,
+            ) = (steps, causes);
+        } else if let Some(panicked) = &mut run.panicked {
+            panicked.explanation = steps;
+        }
+    }
+}
+
+struct Explainer<'a> {
+    scenario: &'a Scenario,
+    original: &'a Run,
+    target: Target,
+}
+
+/// A change that may prevent the failure, and the phrase that introduces it.
+type Counterfactual<'a> = (String, Box<dyn Fn(&mut Setup) + Send + Sync + 'a>);
+
+impl Explainer<'_> {
+    fn explain_from_own_trace(&self) -> Vec<ExplanationStep> {
+        let mut steps = vec![ExplanationStep::note(
+            "cause: not established, because this run cannot be repeated",
+        )];
+        if let Some(trace) = self
+            .original
+            .trace
+            .as_ref()
+            .filter(|it| it.unrecorded_events == 0)
+        {
+            let focus = Focus::new(self.original, self.target);
+            steps.extend(self.describe_events(trace, Selection::new(self.scenario, trace, &focus)));
+        }
+        steps.extend(
+            self.target
+                .result(self.original)
+                .into_iter()
+                .flat_map(|it| it.explanation.clone()),
+        );
+        steps
+    }
+
+    /// Fails if a repetition of the original run has different events.
+    fn explain_with(&self, causes: &Causes) -> Result<Vec<ExplanationStep>, RunDivergence> {
+        let (scenario, target) = (self.scenario, self.target);
+        let mut reduced = self.record(|setup| keep_only(setup, &causes.list));
+        let trace = reduced.trace.take().unwrap_or_default();
+        let mut focus = Focus::new(&reduced, target);
+        let is_recorded =
+            focus.event == 0 || trace.unrecorded_events == 0 || trace.get(focus.end).is_some();
+        let by_port = self.explain_by_port(&reduced, causes);
+        if !is_recorded || !by_port.is_empty() {
+            focus.event = 0;
+        }
+        let mut selection = Selection::new(scenario, &trace, &focus);
+        let mut alternatives = Vec::new();
+        for (phrase, change) in self.counterfactuals(causes) {
+            let other = self.record(change);
+            if !target.recurs(&reduced, &other) {
+                alternatives.push(ExplanationStep::note(format!(
+                    "{phrase}, {}",
+                    self.outcome(&other)
+                )));
+                let other = other.trace.unwrap_or_default();
+                // Different latencies change every event, so no single difference is the relevant one.
+                if !causes.list.is_empty() {
+                    alternatives.extend(self.describe_difference(
+                        &trace,
+                        &other,
+                        &focus,
+                        &mut selection,
+                    ));
+                }
+            }
+        }
+        let mut events = self.describe_events(&trace, selection);
+        events.extend(by_port);
+        let mut steps = self.describe_causes(causes);
+        if reduced.fingerprint != self.original.fingerprint {
+            let has_same_events = self.link_to_original(&trace, &mut events)?;
+            if !has_same_events || self.symptom(&reduced) != self.symptom(self.original) {
+                let faults = if causes.list.is_empty() {
+                    "faults"
+                } else {
+                    "the other faults"
+                };
+                steps.push(ExplanationStep::note(format!(
+                    "these steps are from a rerun without {faults}, in which {}",
+                    self.symptom(&reduced)
+                )));
+            }
+        }
+        steps.extend(events);
+        if !is_recorded {
+            steps.push(ExplanationStep::note(format!(
+                "the steps are incomplete: only {} of {} events fit in memory (use `stormglass check --shrink` to minimize the run)",
+                trace.events.len(), reduced.metrics.events)));
+        }
+        steps.extend(
+            self.summarize(&reduced, &trace, &focus)
+                .map(ExplanationStep::note),
+        );
+        steps.extend(
+            target
+                .result(&reduced)
+                .into_iter()
+                .flat_map(|it| it.explanation.clone()),
+        );
+        steps.extend(alternatives);
+        Ok(steps)
+    }
+
+    /// Reruns the scenario, and records as many events as fit under its memory limit.
+    fn record(&self, change: impl Fn(&mut Setup) + Sync) -> Run {
+        let free = self
+            .scenario
+            .stop
+            .memory
+            .saturating_sub(self.original.state_bytes)
+            / BYTES_PER_EVENT;
+        let focus = Focus::new(self.original, self.target);
+        let needed = if focus.event == 0 {
+            0
+        } else {
+            focus.end.saturating_mul(2)
+        };
+        let limit = free.min(needed.clamp(RECORDED_MAX as u64, RECORDED_FULL_MAX as u64));
+        let options = RecordingOptions {
+            details: true,
+            limit: usize::try_from(limit).unwrap_or(RECORDED_MAX),
+        };
+        rerun_and_evaluate(self.scenario, Some(options), change)
+    }
+
+    /// Replaces the event numbers of a rerun with those of the original run. Returns whether it has all of the events.
+    fn link_to_original(
+        &self,
+        trace: &Trace,
+        steps: &mut [ExplanationStep],
+    ) -> Result<bool, RunDivergence> {
+        let repeated = self.record(|_| ());
+        let fingerprints = [self.original.fingerprint, repeated.fingerprint];
+        if fingerprints[0] != fingerprints[1] {
+            return Err(RunDivergence {
+                lines: [None, None],
+                fingerprints,
+            });
+        }
+        let original = repeated.trace.unwrap_or_default();
+        for step in &mut *steps {
+            let counterpart = trace.get(step.event).and_then(|event| {
+                let later =
+                    &original.events[original.events.partition_point(|it| it.at < event.at)..];
+                later
+                    .iter()
+                    .take_while(|it| it.at == event.at)
+                    .find(|it| content(&original, it) == content(trace, event))
+            });
+            step.event = counterpart.map_or(0, |it| it.id);
+        }
+        Ok(steps.iter().all(|it| it.event > 0))
+    }
+
+    fn fault(&self, number: u32) -> Option<&FaultReport> {
+        self.original.faults.iter().find(|it| it.number == number)
+    }
+
+    fn describe_causes(&self, causes: &Causes) -> Vec<ExplanationStep> {
+        let planned = plan::plan_faults(self.scenario).list;
+        let mut steps = Vec::new();
+        for fault in &self.original.faults {
+            let parts: Vec<Occurrence> = causes
+                .list
+                .iter()
+                .filter(|it| it.fault == fault.number)
+                .map(|it| it.occurrence)
+                .collect();
+            let injections = planned
+                .iter()
+                .enumerate()
+                .filter(|(_, it)| it.number == fault.number);
+            let needed = injections.clone().filter(|(index, _)| {
+                parts == [Occurrence::All] || parts.contains(&Occurrence::Injection(*index))
+            });
+            let nodes = Vec::from_iter(
+                needed
+                    .filter_map(|(_, it)| it.action.target())
+                    .collect::<BTreeSet<NodeId>>(),
+            );
+            let subject = match (&nodes[..], self.scenario.faults.get(fault.number as usize)) {
+                (_, None) if fault.is_schedule => "a scripted schedule: ".to_owned(),
+                (_, None) => "the network ".to_owned(),
+                ([_, ..], Some(spec)) if spec.kind.target_mark().is_none() => {
+                    format!("on {}, ", node_list(&nodes))
+                }
+                _ => String::new(),
+            };
+            let extent = match parts.first() {
+                None if !fault.is_schedule => continue,
+                Some(Occurrence::Message(..)) => {
+                    format!(" (needed for {})", pluralize(parts.len() as u64, "message"))
+                }
+                Some(Occurrence::Injection(_)) if parts.len() < injections.count() => {
+                    format!(" ({} needed)", pluralize(parts.len() as u64, "occurrence"))
+                }
+                _ => String::new(),
+            };
+            steps.push(
+                ExplanationStep::note(format!("cause: {subject}{}{extent}", fault.description))
+                    .caused_by(Some(fault)),
+            );
+        }
+        let note = match causes.minimality {
+            Minimality::Minimal if steps.is_empty() => "the failure needs no fault",
+            Minimality::Minimal => return steps,
+            Minimality::WholeFaults => {
+                "the rerun budget ended before the causes were narrowed down to single occurrences"
+            }
+            Minimality::Unknown => {
+                "the rerun budget ended, so the failure may not need all of these faults"
+            }
+        };
+        steps.push(ExplanationStep::note(note));
+        steps
+    }
+
+    /// Returns the removal of each cause. Without causes, returns the removal of the variation in latency.
+    fn counterfactuals<'c>(&self, causes: &'c Causes) -> Vec<Counterfactual<'c>> {
+        let scenario = self.scenario;
+        let is_scripted =
+            scenario.network.delivery_script.is_some() || scenario.interleaving.is_some();
+        let is_metric = self
+            .target
+            .result(self.original)
+            .is_some_and(|it| it.violation.is_none());
+        if causes.list.is_empty()
+            && !is_metric
+            && !is_scripted
+            && !plan::has_uniform_latency(scenario)
+        {
+            let latency = median(&scenario.network.latency);
+            let equalize = move |setup: &mut Setup| {
+                keep_only(setup, &[]);
+                setup.network.distances = Distances::None;
+                for channel in causes::channels(setup) {
+                    channel.latency = plan::sampler(&Delay::Fixed(latency));
+                    (channel.bandwidth, channel.recorded) = (None, None);
+                }
+            };
+            return vec![(
+                format!("if every message takes {}", latency.rounded()),
+                Box::new(equalize),
+            )];
+        }
+        let mut seen = BTreeSet::new();
+        let tested = causes
+            .list
+            .iter()
+            .filter(|it| causes.minimality != Minimality::Unknown && seen.insert(it.fault));
+        let removal = |cause: &'c Cause| -> Option<Counterfactual<'c>> {
+            let rest: Vec<Cause> = causes
+                .list
+                .iter()
+                .copied()
+                .filter(|it| it != cause)
+                .collect();
+            let part = if rest.iter().any(|it| it.fault == cause.fault) {
+                "one occurrence of "
+            } else {
+                ""
+            };
+            Some((
+                format!("without {part}{}", self.fault(cause.fault)?.id),
+                Box::new(move |setup| keep_only(setup, &rest)),
+            ))
+        };
+        tested
+            .take(COUNTERFACTUALS_MAX)
+            .filter_map(removal)
+            .collect()
+    }
+
+    /// Describes the failure in a run that has it.
+    fn symptom(&self, run: &Run) -> String {
+        match self.target.result(run) {
+            Some(result) => result
+                .violation
+                .as_ref()
+                .map_or(&result.detail, |it| &it.message)
+                .clone(),
+            None => "the protocol panicked".to_owned(),
+        }
+    }
+
+    /// Describes the result of a run that does not have the failure.
+    fn outcome(&self, run: &Run) -> String {
+        match self.target.result(run) {
+            None if run.panicked.is_some() => "the run ends with a different panic".to_owned(),
+            None => "the protocol does not panic".to_owned(),
+            Some(result) => match result.status {
+                AssertionStatus::Held if result.definition.is_empty() => {
+                    format!("the assertion holds ({})", result.detail)
+                }
+                AssertionStatus::Held => "the assertion holds".to_owned(),
+                AssertionStatus::Violated => {
+                    format!("there is a different violation ({})", self.symptom(run))
+                }
+                _ => format!("the assertion is undecided ({})", result.detail),
+            },
+        }
+    }
+
+    fn describe_event(&self, trace: &Trace, event: &TraceEvent) -> String {
+        format!(
+            "{}  {}",
+            format_instant(event.at),
+            describe::event(self.scenario, trace, event)
+        )
+    }
+
+    fn describe_events(&self, trace: &Trace, mut selection: Selection<'_>) -> Vec<ExplanationStep> {
+        selection.add_history();
+        let step = |(id, count): (u64, usize)| {
+            let event = trace.get(id)?;
+            let repeats = if count > 1 {
+                format!(" (and {} more like it)", count - 1)
+            } else {
+                String::new()
+            };
+            let step = ExplanationStep {
+                event: id,
+                ..ExplanationStep::note(self.describe_event(trace, event) + &repeats)
+            };
+            Some(step.caused_by(event.kind.fields().fault.and_then(|it| self.fault(it))))
+        };
+        selection.events.into_iter().filter_map(step).collect()
+    }
+
+    /// Describes how the `other` run avoids the failure, and selects what the failing run does at that point.
+    fn describe_difference(
+        &self,
+        failing: &Trace,
+        other: &Trace,
+        focus: &Focus<'_>,
+        selection: &mut Selection<'_>,
+    ) -> Vec<ExplanationStep> {
+        let comparison = Comparison::new(failing, other);
+        let mut chain = comparison.missing_chain(focus);
+        let common = chain
+            .first()
+            .and_then(|it| comparison.in_failing(other.get(it.cause)?));
+        selection.add_differences(&comparison, common.map_or(0, |it| it.id));
+        if chain.is_empty() {
+            chain.extend(comparison.first_missing());
+        }
+        let steps = chain
+            .iter()
+            .enumerate()
+            .filter(|(index, it)| *index == 0 || index + 1 == chain.len() || !is_implied(it));
+        let describe = |(index, event): (usize, &&TraceEvent)| {
+            let suffix = match comparison.in_failing(event) {
+                _ if index > 0 => String::new(),
+                Some(late) => format!(
+                    " (the runs differ here: with the failure, not until {})",
+                    format_instant(late.at)
+                ),
+                None => " (the runs differ here)".to_owned(),
+            };
+            ExplanationStep::note(format!("  {}{suffix}", self.describe_event(other, event)))
+        };
+        ends(steps, 1, 2).into_iter().map(describe).collect()
+    }
+
+    fn explain_by_port(&self, run: &Run, causes: &Causes) -> Vec<ExplanationStep> {
+        let Target::Assertion(index) = self.target else {
+            return Vec::new();
+        };
+        let assertion = self
+            .scenario
+            .expect
+            .iter()
+            .filter(|it| it.is_enabled() && run.panicked.is_none())
+            .nth(index);
+        let end = SimTime::from_nanos(run.metrics.virtual_time_ns);
+        let Some((moment, lines)) =
+            assertion.and_then(|it| port::explain(self.scenario, it, &causes.list, end))
+        else {
+            return Vec::new();
+        };
+        lines
+            .into_iter()
+            .map(|text| ExplanationStep {
+                event: moment.event,
+                ..ExplanationStep::note(text)
+            })
+            .collect()
+    }
+
+    /// States a fact that no single event shows: the length of the worst sample, or the nodes that no message reached.
+    fn summarize(&self, run: &Run, trace: &Trace, focus: &Focus<'_>) -> Option<String> {
+        let (result, last) = (self.target.result(run)?, trace.get(focus.event)?);
+        if let Some((since, _)) = result.peak {
+            return Some(format!(
+                "the gauge had been above 0 since {} when it reached this peak",
+                format_instant(since)
+            ));
+        }
+        if let Some((since, end)) = result.slowest {
+            let chain = causal_chain(trace, last.id);
+            let waits = chain
+                .windows(2)
+                .filter(|it| it[1].at > since)
+                .map(|it| (it[1].at.since(it[0].at.max(since)), it[1].at));
+            let wait = waits.max().map(|(wait, until)| {
+                format!(
+                    ", including a wait of {} until {}",
+                    wait.rounded(),
+                    format_instant(until)
+                )
+            });
+            return Some(format!(
+                "the longest sample lasted {} from {}{}",
+                end.at.since(since).rounded(),
+                format_instant(since),
+                wait.unwrap_or_default()
+            ));
+        }
+        let sends = trace
+            .events
+            .iter()
+            .filter(|it| matches!(it.kind, Kind::Send { to, .. } if to != it.node));
+        let receivers: BTreeSet<NodeId> = sends.filter_map(|it| it.kind.fields().peer).collect();
+        let unreached: Vec<NodeId> = focus
+            .nodes
+            .iter()
+            .copied()
+            .filter(|it| !receivers.contains(it))
+            .collect();
+        // A program also receives messages from its clients, which the trace does not show as messages.
+        (focus.is_liveness()
+            && !unreached.is_empty()
+            && self.scenario.protocol.hosting.program.is_none())
+        .then(|| format!("no message was ever sent to {}", node_list(&unreached)))
+    }
+}
+
+/// Estimates the median of a distribution.
+fn median(delay: &Delay) -> SimDuration {
+    let (sampler, draws) = (
+        plan::sampler(delay),
+        DrawKey::new(0, Purpose::Delay).at(0, 0),
+    );
+    let mut samples: Vec<SimDuration> = (0..101).map(|lane| sampler.sample(draws, lane)).collect();
+    samples.sort();
+    samples[samples.len() / 2]
+}
