@@ -30,9 +30,11 @@ use crate::commands::validate::ValidateArgs;
 use crate::commands::view::ViewArgs;
 use crate::error::Error;
 use crate::exit::Exit;
+use crate::output::ci::TestCase;
 use crate::output::console::{ColorChoice, Console};
 use crate::panics;
 use crate::saved::bundle::verify_bundle;
+use kernel::protocol_spec::ExternalProgram;
 
 /// Deterministic simulation testing for distributed systems.
 #[derive(Debug, Parser)]
@@ -68,7 +70,7 @@ struct Cli {
     /// Suppress notes and progress on standard error
     #[arg(short, long, global = true, display_order = 901)]
     quiet: bool,
-    /// Allow a scenario from a bundle to start its external program
+    /// Allow a saved run, a recording or a bundle to start its external program
     #[arg(long, global = true, hide = true)]
     allow_programs: bool,
 }
@@ -457,10 +459,59 @@ pub fn parse_and_run(registry: &Registry) -> ! {
     let out = Console::new(cli.color, cli.quiet);
     let mut registry = registry.clone();
     registry.allows_bundled_programs |= cli.allow_programs;
+    if !cli.allow_programs && !cli.command.runs_named_scenarios() {
+        ExternalProgram::forbid_all();
+    }
     let code = panics::catch_internal_errors(out, || {
-        run_command(out, &registry, &cli.command).unwrap_or_else(|error| out.report(error))
+        let result = run_command(out, &registry, &cli.command);
+        let written = write_missing_documents(out, &cli.command, result.as_ref().err());
+        result
+            .and_then(|exit| written.map(|()| exit))
+            .unwrap_or_else(|error| out.report(error))
     });
     exit(code.code())
+}
+
+impl Command {
+    /// Returns whether the user names the scenarios to run, and thereby consents to their programs. Any other command
+    /// can get a scenario from a saved run, which may come from someone else.
+    fn runs_named_scenarios(&self) -> bool {
+        match self {
+            Command::Run(_)
+            | Command::Sweep(_)
+            | Command::Udp(UdpCommand::Run(_) | UdpCommand::Node(_) | UdpCommand::Child(_)) => true,
+            #[cfg(feature = "external")]
+            Command::Maelstrom(_) => true,
+            Command::Check(args) => args.shrink.is_none(),
+            _ => false,
+        }
+    }
+}
+
+/// Writes the documents of `--json` and `--junit` if the command ended without them, so that their readers can rely on them.
+fn write_missing_documents(
+    out: Console,
+    command: &Command,
+    error: Option<&Error>,
+) -> Result<(), Error> {
+    let (is_json, ci) = match command {
+        Command::Run(args) => (args.runner.json, Some(&args.runner.ci)),
+
+        Command::Check(args) => (args.json, Some(&args.ci)),
+        Command::Merge(args) => (args.json, Some(&args.ci)),
+        Command::Sweep(args) => (args.json, None),
+        Command::Udp(UdpCommand::Run(args)) => (args.json, None),
+        Command::Udp(UdpCommand::Collect(args)) => (args.json, None),
+        _ => (false, None),
+    };
+    if is_json && !Console::has_printed() {
+        let mut document = scenarios::storage::json::document(Vec::new());
+        document["error"] = error.map(|it| it.message.as_str()).into();
+        out.print(format_args!("{document:#}\n"));
+    }
+    let case = error.map(|it| TestCase::invalid(Path::new("stormglass"), None, it.message.clone()));
+    ci.filter(|it| it.published.get().is_none())
+        .map_or(Ok(()), |ci| ci.publish(out, case.as_slice()))
 }
 
 /// Returns the saved runs that a command reads, as pairs of `--runs-dir` and run name.

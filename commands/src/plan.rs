@@ -221,6 +221,13 @@ pub fn require_reproducible(scenario: &Scenario) -> Result<(), Error> {
     }
 }
 
+/// Fails if running the scenario would start a program without the user's consent. The program would not start without
+/// this check either, but its refusal would look like a failure of the protocol.
+pub fn require_consent(scenario: &Scenario) -> Result<(), Error> {
+    let program = scenario.protocol.hosting.program.as_ref();
+    program.map_or(Ok(()), |it| it.check_consent().map_err(Error::usage))
+}
+
 /// Reads the one scenario or variant that a UDP node runs.
 pub fn plan_node(
     out: Console,

@@ -181,6 +181,12 @@ fn subtract(quantity: &mut MeasuredValue, earlier: &MeasuredValue) {
     }
 }
 
+/// Orders measurements so that a lookup by name finds a metric's value before its pending operations.
+fn pending_last(mut measurements: Vec<Measurement>) -> Vec<Measurement> {
+    measurements.sort_by_key(|it| matches!(it.value, MeasuredValue::Pending(_)));
+    measurements
+}
+
 /// The metrics of one run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Metrics {
@@ -226,7 +232,7 @@ impl Metrics {
         Metrics {
             nodes,
             port_metrics,
-            measurements: measured.flatten().collect(),
+            measurements: pending_last(measured.flatten().collect()),
             counters: outcome.counters.clone(),
             steps,
             events: outcome.events,
@@ -251,7 +257,7 @@ impl Metrics {
             in_flight: snapshot.in_flight,
             nodes,
             port_metrics,
-            measurements: snapshot.measurements,
+            measurements: pending_last(snapshot.measurements),
             gauges: snapshot.gauges,
             marks: snapshot.marks,
         }
@@ -297,7 +303,7 @@ impl Metrics {
                 denominator,
                 ..
             } => MetricValue::ratio(*numerator, *denominator),
-            MeasuredValue::Durations(_) => None,
+            MeasuredValue::Durations(_) | MeasuredValue::Pending(_) => None,
         }
     }
 
@@ -382,6 +388,58 @@ impl Metrics {
             "messages_per_operation" => messages_per("operations"),
             _ => None,
         })
+    }
+
+    /// Returns the number of unfinished operations that could change a value, and the values that result if all of them
+    /// have the lowest and the highest possible outcome. Returns `None` if there are no such operations.
+    pub(crate) fn pending_range(&self, expr: &MetricExpr) -> Option<(u64, [MetricValue; 2])> {
+        let mut values = self
+            .measurements
+            .iter()
+            .filter(|it| it.name == expr.metric)
+            .map(|it| &it.value);
+        let (value, MeasuredValue::Pending(ages)) = (values.next()?, values.next()?) else {
+            return None;
+        };
+        let count = ages.count();
+        let range = match *value {
+            MeasuredValue::Durations(ref finished) => {
+                let mut endless = Histogram::new();
+                let never = Moment {
+                    at: SimTime::from_nanos(u64::MAX),
+                    event: 0,
+                };
+                (0..count).for_each(|_| endless.add(SimTime::ZERO, never));
+                let with = |added| {
+                    Some(
+                        histogram_statistic(&finished.merged(added), expr.statistic?)?
+                            .as_nanos()
+                            .into(),
+                    )
+                };
+                [with(ages)?, with(&endless)?]
+            }
+            MeasuredValue::Ratio {
+                numerator,
+                denominator,
+            } => {
+                let is_fraction = self
+                    .port_metrics
+                    .iter()
+                    .any(|it| it.name == expr.metric && it.unit == MetricUnit::Fraction);
+                [
+                    numerator,
+                    if is_fraction {
+                        numerator + count
+                    } else {
+                        u64::MAX
+                    },
+                ]
+                .map(|it| MetricValue::Ratio(it, denominator + count))
+            }
+            _ => return None,
+        };
+        Some((count, range))
     }
 
     /// Returns the value of the metric that an assertion refers to.

@@ -55,4 +55,5 @@ mod tiers;
 mod tour;
 mod traces;
 mod typed_values;
+mod unfinished;
 mod windows;

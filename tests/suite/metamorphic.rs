@@ -1,10 +1,14 @@
 //! Metamorphic tests. Each test changes the library scenarios in a way that has a known effect on the verdict.
 
+use std::ops::ControlFlow;
 use std::path::Path;
 
 use builtin::builtin_registry;
+use engine::sim::ExplorationProgress;
 use scenarios::format::{AssertionClass, AssertionKind, Overrides, Scenario, Sources, read};
+use scenarios::run::Verdict;
 use scenarios::run::{AssertionResult, AssertionStatus, Run, RunOptions, run};
+use scenarios::search::{ScenarioLoader, default_bounds, explore};
 
 use crate::golden::library_runs;
 
@@ -180,4 +184,101 @@ fn metamorphic_relations_hold_for_long_runs() {
     assert_unfired_faults_change_no_verdict(100_000);
     assert_omissions_match_one_way_partitions(100_000);
     assert_longer_deadlines_add_no_violation(100_000);
+}
+
+in_both_tiers!(
+    equal_payloads_hide_no_violation,
+    super::SHORT_RUN_EVENTS,
+    100_000
+);
+
+fn equal_payloads_hide_no_violation(max_events: u64) {
+    let (mut compared, mut failures) = (0, Vec::new());
+    for tested in library_runs(max_events).filter(|it| !it.scenario.expect_violation.is_empty()) {
+        let mut scenario = with_faults(&tested.file, &tested.scenario, &[])
+            .expect("the resolved scenario should be valid");
+        scenario
+            .workload
+            .iter_mut()
+            .for_each(|it| it.is_numbered = false);
+        let equal = execute(&scenario);
+        // Compare only if the payloads did not change the protocol's behavior.
+        if equal.metrics.events == tested.run.metrics.events {
+            compared += 1;
+            let pairs = tested.run.assertions.iter().zip(&equal.assertions);
+            let hidden = pairs.filter(|(before, after)| {
+                before.is_violation() && after.status == AssertionStatus::Held
+            });
+            // Swapping equal messages gives the same sequence of deliveries, which satisfies any order.
+            let hidden = hidden.filter(|(it, _)| {
+                !matches!(
+                    &*it.subject,
+                    "fifo_delivery"
+                        | "fifo_order"
+                        | "causal_order"
+                        | "total_order"
+                        | "uniform_total_order"
+                )
+            });
+            failures.extend(hidden.map(|(it, _)| format!("{}: {}", scenario.name, it.text)));
+        }
+    }
+    assert!(failures.is_empty(), "{failures:#?}");
+    assert!(compared > 100, "only {compared} runs were compared");
+}
+
+in_both_tiers!(
+    no_checker_orders_events_by_skewed_clocks,
+    super::SHORT_RUN_EVENTS,
+    100_000
+);
+
+fn no_checker_orders_events_by_skewed_clocks(max_events: u64) {
+    let (mut compared, mut failures) = (0, Vec::new());
+    for tested in library_runs(max_events) {
+        let Some(scenario) = with_faults(
+            &tested.file,
+            &tested.scenario,
+            &[r#"Skew(node: 0, by: "1h")"#],
+        ) else {
+            continue;
+        };
+        let skewed = execute(&scenario);
+        // Compare only if the skew did not change the protocol's behavior.
+        if skewed.metrics.counters == tested.run.metrics.counters {
+            compared += 1;
+            failures.extend(differences(&scenario.name, &tested.run, &skewed, |it| {
+                // These properties are about the clocks themselves.
+                it.class != AssertionClass::Metric
+                    && !matches!(&*it.subject, "bounded_error" | "consistent_with_causality")
+            }));
+        }
+    }
+    assert!(failures.is_empty(), "{failures:#?}");
+    assert!(compared > 200, "only {compared} runs were compared");
+}
+
+in_both_tiers!(explore_passes_nothing_that_a_run_refutes, 30, u64::MAX);
+
+fn explore_passes_nothing_that_a_run_refutes(max_events: u64) {
+    let mut compared = 0;
+    for tested in library_runs(max_events).filter(|it| !it.scenario.expect_violation.is_empty()) {
+        let (scenario, path) = (&tested.scenario, tested.file.display().to_string());
+        let loader = ScenarioLoader {
+            sources: &Sources::new(),
+            path: &path,
+            registry: builtin_registry().entries(),
+        };
+        let mut limit = |now: ExplorationProgress| match now.states > max_events.min(1_000) * 20 {
+            true => ControlFlow::Break(()),
+            false => ControlFlow::Continue(()),
+        };
+        let Ok(explored) = explore(loader, scenario, 0, default_bounds(scenario), &mut limit)
+        else {
+            continue;
+        };
+        compared += 1;
+        assert_ne!(explored.verdict, Verdict::Pass, "{}", scenario.name);
+    }
+    assert!(compared > 15, "only {compared} scenarios were explored");
 }

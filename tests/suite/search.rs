@@ -207,11 +207,7 @@ fn shrinking_keeps_only_necessary_messages() {
         shrunk.text()
     );
     let rerun = run(&minimized, RunOptions::default());
-    assert!(
-        Failure::from_run(&rerun).contains(failure),
-        "{}",
-        shrunk.text()
-    );
+    assert!(failure.occurs_in(&rerun), "{}", shrunk.text());
 }
 
 /// Forty messages arrive, and most of them only reset an election timer. Once shrinking has scripted the times at which
@@ -234,11 +230,7 @@ fn shrinking_removes_messages_that_only_reset_timers() {
     assert!(shrunk.deliveries <= 12, "{}", shrunk.text());
     assert!(minimized.faults.is_empty(), "{}", shrunk.text());
     let rerun = run(&minimized, RunOptions::default());
-    assert!(
-        Failure::from_run(&rerun).contains(failure),
-        "{}",
-        shrunk.text()
-    );
+    assert!(failure.occurs_in(&rerun), "{}", shrunk.text());
 }
 
 /// Returns the minimized scenario for the first failure of a scenario.
@@ -387,11 +379,7 @@ fn partially_shrunk_failure_still_fails() {
     let shrunk = shrink(loader, &original, failure, 10_000, &progress);
     assert!(!shrunk.is_minimal && shrunk.runs == 5, "{shrunk:?}");
     let rerun = run(&scenario(&shrunk.text()), RunOptions::default());
-    assert!(
-        Failure::from_run(&rerun).contains(failure),
-        "{}",
-        shrunk.text()
-    );
+    assert!(failure.occurs_in(&rerun), "{}", shrunk.text());
 }
 
 /// A metric depends on all nodes and the whole workload. When a metric assertion fails, shrinking may therefore remove

@@ -147,6 +147,9 @@ impl<M: StateMachine<Message = Message>> Program<M> {
             step_timeout: settings.busy_timeout.into(),
             output_limit: OUTPUT_MAX,
         };
+        if let Err(message) = settings.describe().check_consent() {
+            fail(message)
+        }
         let process = Process::spawn(settings.mode, settings.command(seed), options);
         let process = process.unwrap_or_else(|error| {
             let hint = match error.kind() {

@@ -567,3 +567,135 @@ fn finding_a_failure_again_leaves_its_file_unchanged() {
         );
     }
 }
+
+#[test]
+fn exploration_reports_what_it_does_not_cover() {
+    let directory = copy_inputs();
+    for (arguments, code, fragment) in [
+        ("explore-drops-partition.ron", 3, "faults[0] is not covered"),
+        (
+            r#"explore-drops-partition.ron --set faults=[OneWay(from:0,to:2,at:"0s")]"#,
+            3,
+            "faults[0] is not covered",
+        ),
+        (
+            "explore-drops-partition.ron --set faults[0].for=1s",
+            0,
+            "PROVEN",
+        ),
+        (
+            "explore-drops-partition.ron --set faults=[] --set network.latency=2s",
+            3,
+            "`stormglass run` fails",
+        ),
+        ("explore-endless-retry.ron --timers 3", 3, "are not covered"),
+        ("replica-read.ron", 1, "the simulator confirmed it"),
+    ] {
+        assert_command(&directory, &format!("explore {arguments}"), code, fragment);
+    }
+}
+
+#[test]
+fn failures_that_need_different_faults_are_separate() {
+    let report = assert_command(
+        &copy_inputs(),
+        "check two-bugs-one-report.ron --chaos --seeds 30",
+        1,
+        "needs a restart, minimized",
+    );
+    assert!(
+        report.contains("needs a duplicated message, minimized"),
+        "{report}"
+    );
+}
+
+#[test]
+#[cfg(unix)]
+fn a_saved_run_starts_its_program_only_with_consent() {
+    let directory = copy_inputs();
+    let marker = directory.path().join("MARKER");
+    assert_command(&directory, "run view-starts-program.ron", 1, "FAIL");
+    fs::remove_file(&marker).unwrap();
+    for (command, code) in [
+        ("view latest", 0),
+        ("check --shrink", 2),
+        ("plot latest --over-time messages", 2),
+    ] {
+        assert_command(&directory, command, code, "--allow-programs");
+    }
+    run_combined(directory.path(), &["diff", "latest", "latest"]);
+    assert!(!marker.exists());
+    assert_command(&directory, "view latest --allow-programs", 0, "");
+    fs::remove_file(&marker).unwrap();
+    assert_command(&directory, "view latest", 0, "--allow-programs");
+    assert!(!marker.exists());
+}
+
+#[test]
+fn replay_detects_forged_results() {
+    let directory = copy_inputs();
+    for (file, from, to, code) in [
+        ("report.txt", "", "", 0),
+        ("report.txt", "FAIL", "PASS", 6),
+        ("report.txt", "✘", "✔", 6),
+        ("result.json", "\"fail\"", "\"pass\"", 6),
+    ] {
+        assert_command(&directory, "run explore-drops-partition.ron", 1, "FAIL");
+        let path = latest(&directory.path().join("runs")).join(file);
+        fs::write(&path, fs::read_to_string(&path).unwrap().replace(from, to)).unwrap();
+        assert_command(&directory, "export --to bundle -o b.zip", 0, "");
+        // This command replaces the results in the unpacked bundle.
+        assert_command(&directory, "explain b.zip", 0, "FAIL");
+        assert_command(
+            &directory,
+            "udp replay b.zip",
+            code,
+            if code == 0 { "SAME" } else { "DIFFERENT" },
+        );
+    }
+}
+
+#[test]
+fn documents_are_valid_for_any_input() {
+    let directory = copy_inputs();
+    let xml = directory.path().join("out.xml");
+    for command in [
+        "run junit-invalid-xml.ron",
+        "run missing.ron",
+        "run eager --set nodes=x",
+        "check eager --set nodes=x",
+        "run eager --measure nothing",
+        "merge missing",
+    ] {
+        let output = stormglass()
+            .current_dir(directory.path())
+            .args(command.split(' '))
+            .args(["--json", "--junit", "out.xml"])
+            .output()
+            .unwrap();
+        serde_json::from_slice::<serde_json::Value>(&output.stdout).expect(command);
+        let report = fs::read_to_string(&xml).expect(command);
+        assert!(
+            report.contains("tests=\"1\"") && !report.contains('\u{ffff}'),
+            "{command}: {report}"
+        );
+        fs::remove_file(&xml).unwrap();
+    }
+}
+
+#[test]
+fn a_saved_failure_passes_after_a_fix_at_another_size() {
+    let directory = temp_dir();
+    let scenario = r#"(name: "s", nodes: 5, protocol: EagerMulticast(relay: false), links: Assumed(Reliable),
+        workload: [(at: "1ms", node: 0, do: Multicast("x"))], expect: ["eventually agreement within 1s"])"#;
+    fs::write(directory.path().join("s.ron"), scenario).unwrap();
+    assert_command(
+        &directory,
+        "check s.ron --chaos crashes --seeds 30",
+        1,
+        "FAIL",
+    );
+    let fixed = "check s.ron --seeds 1 --set protocol.relay=true --set nodes";
+    assert_command(&directory, &format!("{fixed}=90"), 0, "passes now");
+    assert_command(&directory, &format!("{fixed}=3"), 0, "was skipped");
+}

@@ -3,6 +3,7 @@
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
+use std::sync::{Arc, OnceLock};
 
 use clap::Args;
 use quick_xml::Writer;
@@ -24,6 +25,9 @@ pub struct CiArgs {
     /// Annotate the failing lines of scenarios in GitHub Actions
     #[arg(long)]
     pub annotate: bool,
+    /// Set once the reports have been written
+    #[arg(skip)]
+    pub published: Arc<OnceLock<()>>,
 }
 
 /// The result of one scenario or variant.
@@ -79,6 +83,7 @@ impl Location {
 impl CiArgs {
     /// Writes the requested reports.
     pub fn publish(&self, out: Console, cases: &[TestCase]) -> Result<(), Error> {
+        _ = self.published.set(());
         for case in cases.iter().filter(|_| self.annotate) {
             for annotation in &case.annotations {
                 out.eprintln(workflow_command(case, annotation));

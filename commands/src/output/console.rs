@@ -4,6 +4,7 @@ use std::borrow::Cow;
 use std::fmt::Display;
 use std::io::{self, IsTerminal, Write};
 use std::process::exit;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, PoisonError};
 
 use kernel::text::is_printable;
@@ -38,7 +39,14 @@ pub struct Console {
     hides_results: bool,
 }
 
+static HAS_PRINTED: AtomicBool = AtomicBool::new(false);
+
 impl Console {
+    /// Returns whether this process has written to standard output.
+    pub fn has_printed() -> bool {
+        HAS_PRINTED.load(Ordering::Relaxed)
+    }
+
     /// Determines the color and verbosity settings.
     pub fn new(color: ColorChoice, quiet: bool) -> Console {
         // A Windows console interprets escape sequences only after they have been enabled.
@@ -157,6 +165,7 @@ impl Console {
 
     /// Writes binary data to standard output.
     pub fn write_bytes(self, bytes: &[u8]) {
+        HAS_PRINTED.store(true, Ordering::Relaxed);
         let result = io::stdout().lock().write_all(bytes);
         match result.and_then(|()| io::stdout().lock().flush()) {
             Ok(()) => (),

@@ -71,6 +71,15 @@ pub const NONDETERMINISM_CAUSES: &str = "likely causes: `rand::rng()` or `thread
     makes the first three deterministic (see docs/existing-code.md); an external program may read files, \
     sockets, thread IDs or CPU time (see docs/external-nodes.md)";
 
+/// Returns the sign that precedes an assertion, and its style.
+pub const fn status_sign(status: AssertionStatus) -> (&'static str, Style) {
+    match status {
+        AssertionStatus::Held => ("✔", Style::Success),
+        AssertionStatus::Violated => ("✘", Style::Failure),
+        AssertionStatus::Pending | AssertionStatus::NotExercised => ("?", Style::Warning),
+    }
+}
+
 impl RunReport<'_> {
     /// Renders the report. `name_width` is set if several runs are reported. A passing run is then summarized in one
     /// line, with its name padded to `name_width`.
@@ -307,7 +316,7 @@ impl RunReport<'_> {
             )),
             StopReason::Memory => {
                 let (state, limit_bytes) = (run.state_bytes, scenario.stop.memory);
-                let label_text = match state > limit_bytes {
+                let label_text = match state > limit_bytes / 4 * 3 {
                     true => format!(
                         "{} nodes and the checkers use about {} of memory",
                         scenario.nodes,
@@ -342,11 +351,7 @@ impl RunReport<'_> {
         assertion: &AssertionResult,
         width: usize,
     ) -> std::fmt::Result {
-        let (sign, style) = match assertion.status {
-            AssertionStatus::Held => ("✔", Style::Success),
-            AssertionStatus::Violated => ("✘", Style::Failure),
-            AssertionStatus::Pending | AssertionStatus::NotExercised => ("?", Style::Warning),
-        };
+        let (sign, style) = status_sign(assertion.status);
         let style = if assertion.is_as_expected() && assertion.status == AssertionStatus::Violated {
             Style::Success
         } else {

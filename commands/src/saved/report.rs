@@ -2,12 +2,14 @@
 
 use std::path::Path;
 
+use scenarios::run::{AssertionResult, Run, Verdict};
 use scenarios::storage::run_directory;
 use serde::Deserialize;
 
 use crate::build_id::note_if_other_build;
 use crate::error::Error;
 use crate::output::console::Console;
+use crate::output::run_report::status_sign;
 use crate::shell::shell_quote;
 
 /// Returns the full report of a run.
@@ -28,6 +30,7 @@ pub fn violations_at_event(root: &Path, run: &str, event: u64) -> String {
         expect,
         detail,
         violation,
+        ..
     } in read_assertions(root, run)
     {
         let is_caused =
@@ -78,15 +81,62 @@ pub fn read_violations(root: &Path, run: &str) -> Vec<ViolationEvents> {
         .collect()
 }
 
-/// The parts of `result.json` that describe violations.
+/// Describes a claim of the saved result or report in `dir` that differs from `run`, which repeated that run.
+/// `is_exact` is false for a real-time run, whose recordings do not determine every time in the details.
+pub fn saved_result_difference(dir: &Path, run: &Run, is_exact: bool) -> Option<String> {
+    let read = |name| std::fs::read_to_string(dir.join(name)).unwrap_or_default();
+    let Ok(saved) = serde_json::from_str::<SavedResult>(&read(run_directory::RESULT)) else {
+        return Some("the saved result is unreadable".to_owned());
+    };
+    // An interruption or `--strict` also makes a run inconclusive.
+    let verdict = match run.verdict {
+        Verdict::Pass if saved.verdict == Verdict::Inconclusive.as_str() => Verdict::Inconclusive,
+        verdict => verdict,
+    };
+    if saved.verdict != verdict.as_str() {
+        return Some(format!(
+            "the saved verdict is `{}` instead of `{}`",
+            saved.verdict,
+            verdict.as_str()
+        ));
+    }
+    let is_same = |(saved, actual): (&SavedAssertion, &AssertionResult)| {
+        saved.expect == actual.text
+            && saved.status == actual.status.as_str()
+            && (!is_exact || saved.detail == actual.detail)
+    };
+    if saved.properties.len() != run.assertions.len()
+        || !saved.properties.iter().zip(&run.assertions).all(is_same)
+    {
+        return Some("the saved result has other results for the assertions".to_owned());
+    }
+    let report = read(run_directory::REPORT);
+    let shows = |(saved, actual): (&SavedAssertion, &AssertionResult)| {
+        let start = format!("  {} {} ", status_sign(actual.status).0, saved.expect);
+        report
+            .lines()
+            .any(|line| line.starts_with(&start) && line.contains(&saved.detail))
+    };
+    let has_label = |label| report.lines().any(|line| line.starts_with(label));
+    let is_pass = verdict == Verdict::Pass && !run.assertions.is_empty();
+    let is_true = saved.properties.iter().zip(&run.assertions).all(shows)
+        && has_label("PASS   ") == is_pass
+        && has_label("FAIL   ") == (verdict == Verdict::Fail);
+    (!is_true).then(|| "the saved report shows other results".to_owned())
+}
+
+/// The parts of `result.json` that describe verdicts and violations.
 #[derive(Deserialize)]
 struct SavedResult {
+    verdict: String,
     properties: Vec<SavedAssertion>,
 }
 
 #[derive(Deserialize)]
 struct SavedAssertion {
     expect: String,
+    #[serde(rename = "verdict")]
+    status: String,
     detail: String,
     violation: Option<SavedViolation>,
 }

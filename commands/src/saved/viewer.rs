@@ -18,6 +18,7 @@ use viz::view::{
 use crate::error::Error;
 use crate::files;
 use crate::output::console::Console;
+use crate::plan::require_consent;
 use crate::saved::directory::{containing_run_dir, load_resolved_scenario, roles};
 use crate::saved::time_series::time_series;
 use crate::saved::trace::load_trace;
@@ -107,8 +108,15 @@ pub fn load_run(
     let result: Value = serde_json::from_str(&text).map_err(|error| Error::file(&path, error))?;
     let dir = containing_run_dir(root, &path);
     let scenario = load_resolved_scenario(registry, &dir.join(run_directory::RESOLVED));
+    let is_allowed = scenario
+        .as_ref()
+        .is_none_or(|it| require_consent(it).is_ok());
+    if !is_allowed {
+        out.note("note: showing the run as recorded; `--allow-programs` starts its program to add timers and assertion statuses");
+    }
     let reexecution = scenario
         .as_ref()
+        .filter(|_| is_allowed)
         .and_then(|scenario| reexecute(scenario, &result));
     let is_reproduced = reexecution.is_some();
     if result["verdict"] == "nondeterministic" {
@@ -154,6 +162,7 @@ pub fn render_scenario(registry: &Registry, path: &Path) -> Option<String> {
     let mut sources = files::library_sources(registry);
     let file = sources.add(path.display().to_string(), text);
     let mut scenario = read(&sources, file, &Overrides::default(), registry.entries()).scenario?;
+    require_consent(&scenario).ok()?;
     scenario.trace = Level::Full;
     let mut run = run::run(&scenario, RunOptions::default());
     let mut playback = if run.metrics.events <= MAX_DETAILED_EVENTS {

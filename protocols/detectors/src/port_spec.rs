@@ -31,7 +31,7 @@ impl<G: Guarantees> PortSpec for Detector<G> {
     fn observers() -> Vec<MetricSpec<Self>> {
         vec![MetricSpec {
             metrics: DetectorMetrics::METRICS,
-            observer: |_, _| Box::new(DetectorMetrics::default()),
+            observer: |overlay, _| Box::new(DetectorMetrics::new(overlay.nodes())),
         }]
     }
 }

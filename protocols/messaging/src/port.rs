@@ -144,6 +144,8 @@ pub enum MessageEvent {
         queue_position: u64,
         /// Whether a restarted consumer found the effect in its inbox. It may have reported the effect before the crash.
         is_recovered: bool,
+        /// The number of effects that the node has written to its inbox, which identifies a recovered effect.
+        inbox_position: u64,
     },
     /// The broker removed the message. For a queue, this means that no consumer processed it. A log removes both
     /// processed and unprocessed records.

@@ -2,6 +2,7 @@
 
 use engine::sim::{FaultRepair, SimOutcome, StopReason};
 use kernel::property::{self, Moment, Violation};
+use kernel::summary::pluralize;
 use kernel::time::{SimDuration, SimTime};
 
 use super::breakdown;
@@ -76,6 +77,8 @@ pub struct AssertionResult {
     /// Set if a gauge exceeded its bound. Holds the time at which the gauge last rose above zero, and the moment of its
     /// peak.
     pub peak: Option<(SimTime, Moment)>,
+    /// The number of unfinished operations, if they leave a metric assertion undecided. Otherwise 0.
+    pub unfinished: u64,
     /// The faults that the violation needs, if they were established.
     pub causes: Option<Causes>,
     /// The explanation of the violation: its causes, the events that led to it, and the runs without each cause.
@@ -218,6 +221,19 @@ pub(super) fn evaluate(
                     let trend = truncation.map(|_| Trend::for_metric(expr.statistic, value));
                     let mut result =
                         check_metric(assertion, &expr.metric, value, *comparison, *bound, trend);
+                    if let (Some(value), Some((count, range))) =
+                        (value, metrics.pending_range(expr))
+                        && range
+                            .iter()
+                            .any(|it| may_differ(value, *it, *comparison, *bound))
+                        && result.status != AssertionStatus::Pending
+                    {
+                        (result.status, result.unfinished) = (AssertionStatus::Pending, count);
+                        result.detail += &format!(
+                            " so far, but {} could change that",
+                            pluralize(count, "unfinished operation")
+                        );
+                    }
                     let is_upper_bound =
                         matches!(comparison, Comparison::Less | Comparison::AtMost);
                     if result.is_violation() && !is_upper_bound {
@@ -444,6 +460,7 @@ fn empty_result(assertion: &Assertion, subject: &str) -> AssertionResult {
         slowest: None,
         peak: None,
         causes: None,
+        unfinished: 0,
         explanation: vec![],
         span: assertion.span,
     }
@@ -715,6 +732,52 @@ fn compare(
         }
     };
     (comparison.holds(&left, &right), [left, right], texts)
+}
+
+/// Evaluates a metric assertion in a run that let its operations finish. Returns `None` if it is still undecided.
+pub(super) fn check_drained(assertion: &Assertion, metrics: &Metrics) -> Option<AssertionResult> {
+    let AssertionKind::Metric {
+        ref expr,
+        comparison,
+        bound,
+        ..
+    } = assertion.kind
+    else {
+        return None;
+    };
+    let value = metrics.evaluate(expr)?;
+    let mut range = metrics
+        .pending_range(expr)
+        .into_iter()
+        .flat_map(|(_, range)| range);
+    let mut result = check_metric(
+        assertion,
+        &expr.metric,
+        Some(value),
+        comparison,
+        bound,
+        None,
+    );
+    if result.is_violation() {
+        result
+            .explanation
+            .extend(breakdown::break_down_shortfall(metrics, &expr.metric));
+    }
+    (!range.any(|it| may_differ(value, it, comparison, bound))).then_some(result)
+}
+
+/// Returns whether the comparison has different results for some values between `first` and `second`.
+fn may_differ(
+    first: MetricValue,
+    second: MetricValue,
+    comparison: Comparison,
+    bound: Threshold,
+) -> bool {
+    let [
+        (first_holds, [first, limit], _),
+        (second_holds, [second, _], _),
+    ] = [first, second].map(|it| compare(it, comparison, bound));
+    first_holds != second_holds || first.min(second) < limit && limit < first.max(second)
 }
 
 fn check_metric(

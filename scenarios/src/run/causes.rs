@@ -12,7 +12,7 @@ use engine::sim::{
 };
 use kernel::random::Probability;
 
-use super::{AssertionResult, Run, plan, rerun_and_evaluate};
+use super::{AssertionResult, Run, plan, rerun_with};
 use crate::format::{FaultKind, Scenario};
 
 /// Maximum number of reruns per failure and stage of the search.
@@ -94,7 +94,7 @@ impl Target {
 /// Runs a scenario with no faults other than `causes`, and without explanations.
 #[must_use]
 pub fn run_with_only(scenario: &Scenario, causes: &[Cause]) -> Run {
-    rerun_and_evaluate(scenario, None, |setup| keep_only(setup, causes))
+    rerun_with(scenario, |setup| keep_only(setup, causes))
 }
 
 /// Removes all faults other than `causes` from `setup`. A scripted schedule remains.
@@ -149,7 +149,7 @@ pub(super) fn keep_only(setup: &mut Setup, causes: &[Cause]) {
 }
 
 /// Returns the models of all channels.
-pub(super) fn channels(setup: &mut Setup) -> impl Iterator<Item = &mut ChannelModel> {
+pub(crate) fn channels(setup: &mut Setup) -> impl Iterator<Item = &mut ChannelModel> {
     let overrides = setup.network.overrides.iter_mut().map(|it| &mut it.model);
     overrides.chain([&mut setup.network.default_channel])
 }
@@ -302,7 +302,7 @@ impl<'a> CauseSearch<'a> {
     fn fails(&mut self, adjust: impl Fn(&mut Setup) + Sync) -> Option<bool> {
         self.remaining_reruns = self.remaining_reruns.checked_sub(1)?;
         let limit = self.remaining_events.min(self.scenario.stop.events);
-        let rerun = rerun_and_evaluate(self.scenario, None, |setup| {
+        let rerun = rerun_with(self.scenario, |setup| {
             adjust(setup);
             setup.limits.max_events = limit;
         });

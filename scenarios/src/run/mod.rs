@@ -10,6 +10,7 @@ mod breakdown;
 mod causes;
 mod cluster;
 mod distributed;
+mod drain;
 mod explain;
 mod fault_notes;
 mod limitations;
@@ -37,6 +38,7 @@ use crate::metrics::Metrics;
 
 pub use crate::engine_builder::{EncodedObservation, Keys, RecordedObservation, SharedHistory};
 pub use assertions::{AssertionResult, AssertionStatus, ExplanationStep};
+pub(crate) use causes::channels;
 pub use causes::{Cause, Causes, Minimality, Occurrence, run_with_only};
 pub use cluster::keys_from_seed;
 use cluster::{RecordingOptions, build_cluster, enable_recording};
@@ -326,7 +328,10 @@ fn run_on<'s>(
         Metrics::from_outcome(&outcome, scenario.nodes, None, scenario.port_metrics());
     metrics.steps = communication_steps(scenario, &outcome, &metrics, &|_| ());
     let time_series = sampler.finish(scenario, metrics);
-    let assertions = evaluate_assertions(scenario, &outcome, &time_series, panicked.as_ref());
+    let mut assertions = evaluate_assertions(scenario, &outcome, &time_series, panicked.as_ref());
+    if is_reproducible {
+        drain::decide(scenario, &mut assertions, &|_| ());
+    }
     let evaluation = Evaluation {
         time_series,
         assertions,
@@ -341,6 +346,11 @@ fn run_on<'s>(
 }
 
 /// Runs the scenario after `adjust` has modified its setup, and evaluates the assertions.
+pub(crate) fn rerun_with(scenario: &Scenario, adjust: impl Fn(&mut Setup) + Sync) -> Run {
+    rerun_and_evaluate(scenario, None, adjust)
+}
+
+/// Like [`rerun_with`], and records a trace.
 fn rerun_and_evaluate(
     scenario: &Scenario,
     recording: Option<RecordingOptions>,
@@ -362,7 +372,8 @@ fn rerun_and_evaluate(
         Metrics::from_outcome(&outcome, scenario.nodes, None, scenario.port_metrics());
     metrics.steps = communication_steps(scenario, &outcome, &metrics, &adjust);
     let time_series = sampler.finish(scenario, metrics);
-    let assertions = evaluate_assertions(scenario, &outcome, &time_series, panicked.as_ref());
+    let mut assertions = evaluate_assertions(scenario, &outcome, &time_series, panicked.as_ref());
+    drain::decide(scenario, &mut assertions, &adjust);
     Evaluation {
         time_series,
         assertions,

@@ -173,7 +173,7 @@ impl TimeSeries {
         has_snapshots.then(|| self.between(from, to))
     }
 
-    fn between(&self, from: Option<SimTime>, to: Option<SimTime>) -> Metrics {
+    pub(super) fn between(&self, from: Option<SimTime>, to: Option<SimTime>) -> Metrics {
         let last = self.snapshots.len() - 1;
         let index = |at: SimTime| {
             let found = self

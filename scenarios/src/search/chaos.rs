@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use base::link::tcp::Segment;
+use engine::sim::FaultDuration;
 use kernel::message_kinds::message_kinds;
 use kernel::protocol_spec::FaultModel;
 use kernel::time::SimDuration;
@@ -253,8 +254,20 @@ impl Chaos {
     /// `Chaos(..)`. Returns whether the result is known to be valid, so that the parser need not check it.
     pub(super) fn inject(&self, base: &Scenario, scenario: &mut Scenario) -> bool {
         scenario.stop.events = self.event_limit;
-        scenario.stop.at = self.extended_stop.unwrap_or(base.stop.at);
         let perturbation = self.generate(scenario.seed);
+        // A fault can start just before the horizon, and deadlines only run after it has ended.
+        let durations = perturbation.faults.iter().filter_map(|it| match it.end {
+            FaultDuration::For(duration) => Some(duration),
+            _ => None,
+        });
+        let overhang = durations.max().filter(|_| {
+            base.expect
+                .iter()
+                .any(|it| matches!(it.kind, AssertionKind::Eventually { .. }))
+        });
+        scenario.stop.at = self.extended_stop.map_or(base.stop.at, |it| {
+            it.saturating_add(overhang.unwrap_or_default())
+        });
         let is_valid = perturbation.is_always_valid(base);
         perturbation.apply(base, scenario);
         is_valid

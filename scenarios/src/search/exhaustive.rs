@@ -12,10 +12,12 @@ use kernel::time::SimDuration;
 use super::ScenarioLoader;
 use super::failure::Failure;
 use super::shrink::{MinimizedScenario, run_without_explanations};
+use crate::format::FaultSpec;
 use crate::format::{
     Assertion, AssertionKind, Code, Diagnostic, DiskAfterCrash, FaultKind, RequestInterval,
     RequestSchedule, Scenario, SourceSpan,
 };
+use crate::run::Run;
 use crate::run::{Verdict, explore_engine, may_duplicate, property_assertions};
 use crate::syntax::resolved::RonValue;
 
@@ -171,7 +173,70 @@ pub fn explore(
             ));
         }
     };
-    Ok(evaluate(loader, &explored, &assertions, exploration))
+    let is_proof = from == 0 && exploration.end == ExplorationEnd::Complete;
+    let own_run = is_proof.then(|| run_without_explanations(scenario, false));
+    let bounds = Bounds {
+        losses: if exploration.is_reduced {
+            u8::MAX
+        } else {
+            bounds.losses
+        },
+        ..bounds
+    };
+    let gap = |assertion: &Assertion| coverage_gap(scenario, own_run.as_ref()?, bounds, assertion);
+    Ok(evaluate(loader, &explored, &assertions, exploration, &gap))
+}
+
+/// Returns the best status that an assertion can have, if `bounds` exclude some executions of the scenario.
+fn coverage_gap(
+    scenario: &Scenario,
+    own_run: &Run,
+    bounds: Bounds,
+    assertion: &Assertion,
+) -> Option<ExploredStatus> {
+    let blocks_forever = |fault: &&FaultSpec| {
+        fault.end == FaultDuration::Forever && fault.kind.traits().is_partition
+    };
+    if let (Some(fault), AssertionKind::Eventually { .. }) =
+        (scenario.faults.iter().find(blocks_forever), &assertion.kind)
+    {
+        return Some(ExploredStatus::Inconclusive(format!(
+            "faults[{}] is not covered: it never ends, but every explored delay does",
+            fault.index
+        )));
+    }
+    if own_run.panicked.is_some()
+        || own_run
+            .assertions
+            .iter()
+            .any(|it| it.text == assertion.text && it.is_violation())
+    {
+        return Some(ExploredStatus::Inconclusive("`stormglass run` fails, with a deadline or an execution that these bounds do not cover".to_owned()));
+    }
+    let needed = default_bounds(scenario);
+    let can_lose_more = !scenario.links.is_assumed() && bounds.losses < u8::MAX;
+    let exceeds_bounds = |fault: &&FaultSpec| match fault.kind {
+        FaultKind::Crash { .. } => {
+            fault.every.is_some()
+                || bounds.crashes < needed.crashes
+                || bounds.restarts < needed.restarts && fault.end != FaultDuration::Forever
+        }
+        _ => can_lose_more && fault.kind.traits().is_partition,
+    };
+    let listed = scenario
+        .faults
+        .iter()
+        .find(exceeds_bounds)
+        .map(|it| format!("faults[{}]", it.index));
+    // The bounds limit the number of random losses and duplicates, but must allow at least one.
+    let counters = &own_run.metrics.counters;
+    let is_excluded = bounds.losses == 0
+        && (needed.losses > 0 || counters.lost + counters.overflowed > 0)
+        || bounds.duplicates < needed.duplicates;
+    let fault = listed.or_else(|| is_excluded.then(|| "a fault of `network`".to_owned()))?;
+    Some(ExploredStatus::Searched(format!(
+        "{fault} can exceed these bounds"
+    )))
 }
 
 fn unsupported(span: SourceSpan, reason: &str, help: &str) -> Box<Diagnostic> {
@@ -284,6 +349,7 @@ fn evaluate(
     scenario: &Scenario,
     assertions: &[Assertion],
     exploration: Exploration,
+    gap: &dyn Fn(&Assertion) -> Option<ExploredStatus>,
 ) -> ExploredScenario {
     let checked: Vec<&Assertion> = property_assertions(scenario)
         .map(|(index, ..)| &scenario.expect[index])
@@ -328,6 +394,12 @@ fn evaluate(
                         status => status,
                     }
                 }
+            };
+            let status = match status {
+                ExploredStatus::Proven | ExploredStatus::Searched(_) => {
+                    gap(assertion).unwrap_or(status)
+                }
+                status => status,
             };
             (assertion.clone(), status)
         })
@@ -382,6 +454,9 @@ fn status(
         }
         Evidence::Undecided(reason) => inconclusive(reason),
         Evidence::NotExercised => inconclusive("not exercised within these bounds"),
+        Evidence::Held if is_liveness && exploration.reached_timer_bound => inconclusive(
+            "executions that need more timer firings to become quiescent are not covered",
+        ),
         Evidence::Held if exploration.reads_clock => {
             ExploredStatus::Searched("the nodes read their clocks".to_owned())
         }
@@ -389,9 +464,6 @@ fn status(
             Some(label) => ExploredStatus::Searched(format!(
                 "the sampled duration `{label}` affects the state"
             )),
-            None if is_liveness && exploration.reached_timer_bound => ExploredStatus::Searched(
-                "some executions need more timer firings to become quiescent".to_owned(),
-            ),
             None => ExploredStatus::Proven,
         },
     }

@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::FaultClass;
 use crate::format::AssertionClass;
 use crate::run::{AssertionResult, Run, Verdict};
 
@@ -12,6 +13,9 @@ pub struct Failure {
     pub property: String,
     /// The kind of failure.
     pub kind: FailureKind,
+    /// The classes of fault that the failure needs, in ascending order. Only a search determines them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub needs: Vec<FaultClass>,
 }
 
 /// The kind of a [`Failure`].
@@ -37,6 +41,7 @@ impl Failure {
         Failure {
             property: property.to_owned(),
             kind,
+            needs: Vec::new(),
         }
     }
 
@@ -58,6 +63,31 @@ impl Failure {
             .collect();
         violated.sort_by_key(|it| it.violating_event().map_or(u64::MAX, |moment| moment.event));
         violated.into_iter().map(Failure::from_result).collect()
+    }
+
+    /// Returns whether a run has this failure, for any cause.
+    #[must_use]
+    pub fn occurs_in(&self, run: &Run) -> bool {
+        Failure::from_run(run)
+            .iter()
+            .any(|it| (&it.property, &it.kind) == (&self.property, &self.kind))
+    }
+
+    /// Returns whether `other` is the same failure, and needs all of its classes of fault and more.
+    pub(super) fn needs_less_than(&self, other: &Failure) -> bool {
+        (&self.property, &self.kind) == (&other.property, &other.kind)
+            && self.needs.len() < other.needs.len()
+            && self.needs.iter().all(|it| other.needs.contains(it))
+    }
+
+    /// Describes [`Failure::needs`] as a suffix, such as `, needs a restart`. It is empty if there are none.
+    #[must_use]
+    pub fn describe_needs(&self) -> String {
+        let prefixes = std::iter::once(", needs").chain(std::iter::repeat(" and"));
+        prefixes
+            .zip(&self.needs)
+            .map(|(prefix, class)| format!("{prefix} {class}"))
+            .collect()
     }
 
     fn from_result(result: &AssertionResult) -> Failure {

@@ -216,10 +216,17 @@ impl SearchReport {
         let mut groups: Vec<FailureGroup> = Vec::new();
         for (failure, (occurrences, _)) in totals {
             let failure = failure.clone();
-            match groups
-                .iter_mut()
-                .find(|it| self.explains(&it.failure, &failure))
-            {
+            // A run that needs the faults of several known failures shows no new class of fault.
+            let is_known = |class| {
+                groups.iter().any(|it| {
+                    it.failure.needs_less_than(&failure) && it.failure.needs.contains(class)
+                })
+            };
+            let is_combination = failure.needs.iter().all(is_known);
+            match groups.iter_mut().find(|it| {
+                self.explains(&it.failure, &failure)
+                    || is_combination && it.failure.needs_less_than(&failure)
+            }) {
                 Some(group) => group.related_failures.push((failure, occurrences)),
                 None => groups.push(FailureGroup {
                     failure,

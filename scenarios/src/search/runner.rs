@@ -8,6 +8,7 @@ use kernel::time::SimTime;
 use super::ScenarioLoader;
 use super::chaos::Chaos;
 use super::failure::{Failure, FailureKind};
+use super::fault_class::{classify, fails_for_same_reason};
 use super::report::Goal;
 use super::seeds::SearchSeeds;
 use super::settings;
@@ -205,6 +206,9 @@ impl Search<'_> {
                         .any(|it| it.subject == name || it.text == name)
             });
         }
+        if scenario.protocol.hosting.is_reproducible() {
+            classify(scenario, run, &mut trial.failures);
+        }
         trial
     }
 
@@ -225,7 +229,11 @@ impl Search<'_> {
     #[must_use]
     pub fn scenario_to_shrink(&self, seed: u64, failure: &Failure) -> Option<Scenario> {
         let still_fails = |scenario: &Scenario| {
-            Failure::from_run(&run_without_explanations(scenario, false)).contains(failure)
+            fails_for_same_reason(
+                scenario,
+                &run_without_explanations(scenario, false),
+                failure,
+            )
         };
         let failed = self.scenario(seed)?;
         Some(settings::reset_unneeded(

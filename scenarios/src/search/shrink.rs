@@ -17,6 +17,7 @@ use kernel::time::SimDuration;
 use super::ScenarioLoader;
 use super::constraints::Constraints;
 use super::failure::Failure;
+use super::fault_class::fails_for_same_reason;
 use super::reductions::{NODES_MAX, reductions};
 use super::remove_node::without_node;
 use crate::format::{NodeSet, Scenario, TraceLevel as Level, TriggerSpec, name_fault_targets};
@@ -366,7 +367,7 @@ impl Shrinker<'_> {
     fn test_uncached(&mut self, tree: &RonValue) -> Option<RonValue> {
         let scenario = self.loader.read(tree)?;
         let run = self.run(&scenario, false)?;
-        let is_match = Failure::from_run(&run).contains(self.failure);
+        let is_match = fails_for_same_reason(&scenario, &run, self.failure);
         (is_match && self.constraints.allow(&scenario, &run)).then(|| scenario.tree())
     }
 

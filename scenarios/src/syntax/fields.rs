@@ -394,7 +394,7 @@ impl<'r> Fields<'r> {
         self.cx
             .examples
             .borrow_mut()
-            .extend(span.zip(example.filter(|it| !it.is_empty())));
+            .extend(span.zip(example.filter(|it| it.contains(['(', ':']))));
     }
 
     pub(crate) fn parse_struct<T>(

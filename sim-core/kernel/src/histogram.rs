@@ -99,6 +99,33 @@ impl Histogram {
         }
     }
 
+    /// Returns the samples of both histograms.
+    #[must_use]
+    pub fn merged(&self, other: &Histogram) -> Histogram {
+        let mut buckets = self.buckets.clone();
+        for (index, added) in &other.buckets {
+            let bucket = buckets
+                .entry(*index)
+                .or_insert(Bucket { count: 0, ..*added });
+            *bucket = Bucket {
+                count: bucket.count + added.count,
+                ..if added.longest > bucket.longest {
+                    *added
+                } else {
+                    *bucket
+                }
+            };
+        }
+        let min = self.min().into_iter().chain(other.min()).min();
+        Histogram {
+            count: self.count + other.count,
+            sum: self.sum + other.sum,
+            min: min.map_or(0, SimDuration::as_nanos),
+            max: self.max.max(other.max),
+            buckets,
+        }
+    }
+
     /// Returns the samples recorded after `earlier`, which must be an earlier copy of this histogram. The minimum and
     /// maximum of the result are accurate to 0.1%.
     #[must_use]

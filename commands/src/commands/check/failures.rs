@@ -64,7 +64,8 @@ impl ScenarioCheck<'_> {
                 continue;
             };
 
-            let reported = frequency(&group.occurrences, stats.runs);
+            let reported =
+                frequency(&group.occurrences, stats.runs) + &shrunk.failure.describe_needs();
             let label = match shrunk.is_minimal {
                 true => "minimized",
                 false => "partly minimized",

@@ -126,10 +126,12 @@ impl ScenarioCheck<'_> {
     /// Prints the failures of a group, except the one that was `shown`.
     pub(super) fn report_related_failures(&self, group: &FailureGroup, shown: &Failure, runs: u64) {
         for (failure, occurrences) in group.failures().filter(|(it, _)| *it != shown) {
-            let (property, summary) = (&failure.property, frequency(occurrences, runs));
-            self.out.print(format_args!(
-                "also violated in these runs   {property}, {summary}\n"
-            ));
+            let (property, summary) = (
+                &failure.property,
+                frequency(occurrences, runs) + &failure.describe_needs(),
+            );
+            self.out
+                .print(format_args!("also violated   {property}, {summary}\n"));
         }
     }
 

@@ -15,6 +15,7 @@ use crate::files;
 use crate::interrupt;
 use crate::output::console::Console;
 use crate::output::run_report::NONDETERMINISM_CAUSES;
+use crate::plan::require_consent;
 use crate::plan::require_reproducible;
 use crate::runner::RunnerArgs;
 use crate::runner::minimize::{failures_dir, minimize, save_and_run};
@@ -47,6 +48,7 @@ pub(super) fn shrink(
     let scenario = read(&sources, file, &overrides, registry.entries()).scenario;
     let scenario = scenario.ok_or_else(|| files::unreadable_scenario(Path::new(&path)))?;
     require_reproducible(&scenario)?;
+    require_consent(&scenario)?;
     let options = RunOptions {
         check_determinism: true,
         skip_explanations: true,

@@ -18,6 +18,7 @@ use viz::{Axis, Chart, Point, Series, Shade, Shape, Unit};
 
 use crate::error::Error;
 use crate::files;
+use crate::plan::require_consent;
 use crate::saved::time_series::{check_reproduced, parse_metrics, sample_points};
 
 /// File name of the table in a run directory.
@@ -42,6 +43,7 @@ pub fn build_chart(
         let mut scenario = read_result
             .scenario
             .ok_or_else(|| files::unreadable_scenario(&path))?;
+        require_consent(&scenario)?;
         let expressions = parse_metrics(&scenario, requested)?;
         let metric_names = expressions
             .iter()

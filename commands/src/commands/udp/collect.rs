@@ -19,6 +19,7 @@ use super::report::{FinishedRun, simulate};
 use crate::error::Error;
 use crate::exit::Exit;
 use crate::output::console::Console;
+use crate::plan::require_consent;
 use crate::runner::print_fault_warnings;
 use crate::shell::{program_name, shell_quote};
 
@@ -60,6 +61,7 @@ pub fn collect(out: Console, registry: &Registry, args: &CollectArgs) -> Result<
     }
     let mut sources = Sources::new();
     let mut scenario = first.scenario(&mut sources, registry).map_err(Error::io)?;
+    require_consent(&scenario)?;
     if let Some(message) = consistency_error(&scenario, &recordings) {
         return Err(Error::usage(message));
     }

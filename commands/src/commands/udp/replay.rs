@@ -5,15 +5,24 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use cluster::read_recordings;
+use cluster::{RecordingFile, replay_recordings};
+use engine::sim::StopReason;
+use kernel::time::Moment;
 use scenarios::format::Sources;
 use scenarios::registry::Registry;
+use scenarios::run::{ProtocolPanic, Run, RunOptions, evaluate_outcome, run};
 use scenarios::storage::bundle::{has_recordings, is_bundle, unpack};
+use scenarios::storage::run_directory::{REPORT, RESOLVED, RESULT};
 
 use crate::build_id::note_if_other_build;
 use crate::error::Error;
 use crate::exit::Exit;
+use crate::files::unreadable_scenario;
 use crate::output::console::Console;
+use crate::plan::require_consent;
 use crate::saved::bundle::{report_fingerprint_match, rerun_fingerprint};
+use crate::saved::directory::load_resolved_scenario;
+use crate::saved::report::saved_result_difference;
 
 /// Arguments of `stormglass udp replay`.
 #[derive(Clone, Debug, Args)]
@@ -27,14 +36,64 @@ pub struct ReplayArgs {
 }
 
 /// Re-executes a simulated run from a bundle.
-fn replay_simulated(out: Console, registry: &Registry, dir: &Path) -> Exit {
-    let fingerprint = rerun_fingerprint(registry, dir);
-    if report_fingerprint_match(out, dir, fingerprint.as_deref()) {
-        out.print("SAME   the simulation matches the bundled run\n");
-        return Exit::Success;
+fn replay_simulated(out: Console, registry: &Registry, dir: &Path) -> Result<Exit, Error> {
+    if !report_fingerprint_match(out, dir, rerun_fingerprint(registry, dir).as_deref()) {
+        out.print("DIFFERENT   the run may have been made by another build\n");
+        return Ok(Exit::Nondeterminism);
     }
-    out.print("DIFFERENT   the run may have been made by another build\n");
-    Exit::Nondeterminism
+    let path = dir.join(RESOLVED);
+    let scenario =
+        load_resolved_scenario(registry, &path).ok_or_else(|| unreadable_scenario(&path))?;
+    let run = run(
+        &scenario,
+        RunOptions {
+            skip_explanations: true,
+            ..RunOptions::default()
+        },
+    );
+    Ok(conclude(
+        out,
+        saved_result_difference(dir, &run, true),
+        "the simulation matches the bundled run",
+    ))
+}
+
+/// Prints the verdict of a replay whose events matched.
+fn conclude(out: Console, difference: Option<String>, summary: &str) -> Exit {
+    match difference {
+        Some(difference) => {
+            out.print(format_args!(
+                "DIFFERENT   the events match, but {difference}\n"
+            ));
+            Exit::Nondeterminism
+        }
+        None => {
+            out.print(format_args!("SAME   {summary}\n"));
+            Exit::Success
+        }
+    }
+}
+
+/// Checks the assertions on the recordings of a whole run.
+fn evaluate(registry: &Registry, recordings: &[RecordingFile]) -> Result<Run, Error> {
+    let scenario = recordings[0]
+        .scenario(&mut Sources::new(), registry)
+        .map_err(Error::io)?;
+    let parts = replay_recordings(&scenario, recordings)
+        .map_err(|it| Error::new(Exit::Nondeterminism, it))?;
+    let outcome = parts.merge(&scenario);
+    let end = Moment {
+        at: outcome.end_time,
+        event: outcome.events,
+    };
+    let panicked = (outcome.stop_reason == StopReason::Panicked)
+        .then(|| ProtocolPanic::new(end, String::new()));
+    Ok(evaluate_outcome(
+        &scenario,
+        outcome,
+        panicked,
+        super::report::simulate(&scenario).metrics.steps,
+    ))
 }
 
 /// Replays a run and compares every output.
@@ -45,10 +104,14 @@ pub fn replay(out: Console, registry: &Registry, args: &ReplayArgs) -> Result<Ex
         PathBuf::from(&args.run)
     };
     if is_bundle(&path) {
+        // Other commands replace the results in an unpacked bundle, so unpack it again.
+        unpack(&args.runs_dir, &path)
+            .and_then(std::fs::remove_dir_all)
+            .map_err(Error::io)?;
         path = unpack(&args.runs_dir, &path).map_err(Error::io)?;
         // A simulated run needs no recording.
         if !has_recordings(&path) {
-            return Ok(replay_simulated(out, registry, &path));
+            return replay_simulated(out, registry, &path);
         }
     }
     let (recordings, notes) = read_recordings(&path).map_err(|error| match error.kind() {
@@ -66,6 +129,7 @@ pub fn replay(out: Console, registry: &Registry, args: &ReplayArgs) -> Result<Ex
         let scenario = recording
             .scenario(&mut sources, registry)
             .map_err(Error::io)?;
+        require_consent(&scenario)?;
         let part = &recording.contents.header.instance;
         if let Some(node) = part
             .local_nodes
@@ -96,9 +160,19 @@ pub fn replay(out: Console, registry: &Registry, args: &ReplayArgs) -> Result<Ex
     } else {
         "recordings"
     };
-    out.print(format_args!(
-        "SAME   {} {noun}: {inputs} inputs gave the same {outputs} outputs, byte for byte\n",
+    let mut summary = format!(
+        "{} {noun}: {inputs} inputs gave the same {outputs} outputs, byte for byte",
         recordings.len()
-    ));
-    Ok(Exit::Success)
+    );
+    // A killed node is part of a run, but a recording of all nodes must be complete to determine the verdict.
+    let is_partial = matches!(&recordings[..], [all] if all.contents.is_truncated);
+    if is_partial {
+        summary += "; the saved report is unverified, because the recording is incomplete";
+    }
+    let difference =
+        match !is_partial && [RESULT, REPORT].iter().any(|name| path.join(name).exists()) {
+            true => saved_result_difference(&path, &evaluate(registry, &recordings)?, false),
+            false => None,
+        };
+    Ok(conclude(out, difference, &summary))
 }

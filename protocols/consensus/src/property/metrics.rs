@@ -6,6 +6,7 @@ use alloc::vec;
 use kernel::histogram::Histogram;
 use kernel::id::NodeId;
 use kernel::port::{Payload, Port};
+use kernel::property::FailurePattern;
 use kernel::property::{
     CheckResult, Measurement, Metric, Moment, Observation, Property, RunEnd, Violation,
 };
@@ -17,6 +18,8 @@ use crate::port::{Decide, Propose};
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct ConsensusMetrics {
     first_proposal: Option<SimTime>,
+    failures: FailurePattern,
+    proposers: BTreeSet<NodeId>,
     decided: BTreeSet<NodeId>,
     decision_times: Histogram,
 }
@@ -37,8 +40,10 @@ impl<V: Payload, P: Port<Request = Propose<V>, Indication = Decide<V>>> Property
         moment: Moment,
         observation: &Observation<'_, P>,
     ) -> Result<(), Violation> {
+        self.failures.observe(moment, observation);
         match observation {
-            Observation::Requested(..) => {
+            Observation::Requested(node, _) => {
+                self.proposers.insert(*node);
                 self.first_proposal.get_or_insert(moment.at);
             }
             Observation::Indicated(node, _) if self.decided.insert(*node) => {
@@ -50,10 +55,20 @@ impl<V: Payload, P: Port<Request = Propose<V>, Indication = Decide<V>>> Property
         Ok(())
     }
 
-    fn finish(&mut self, _: &RunEnd) -> CheckResult {
-        CheckResult::Measured(vec![Measurement::durations(
+    fn finish(&mut self, end: &RunEnd) -> CheckResult {
+        let undecided = self
+            .proposers
+            .difference(&self.decided)
+            .filter(|node| self.failures.is_correct(**node));
+        let mut measurements = vec![Measurement::durations(
             "decision_time",
             &self.decision_times,
-        )])
+        )];
+        measurements.extend(Measurement::pending(
+            "decision_time",
+            undecided.filter_map(|_| self.first_proposal),
+            end,
+        ));
+        CheckResult::Measured(measurements)
     }
 }

@@ -1,7 +1,7 @@
 //! Quality-of-service metrics for failure detectors (Chen, Toueg and Aguilera, *On the Quality of Service of Failure
 //! Detectors*, 2002).
 
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec;
 
 use kernel::histogram::Histogram;
@@ -22,6 +22,9 @@ pub struct DetectorMetrics {
     failures: FailurePattern,
     /// For each crashed process, the time of the crash and whether any process has suspected it since.
     down: BTreeMap<NodeId, (SimTime, bool)>,
+    nodes: u32,
+    /// The current suspicions, as pairs of suspect and observer.
+    suspicions: BTreeSet<(NodeId, NodeId)>,
     /// The start time of each current false suspicion, keyed by observer and suspect.
     false_suspicions: BTreeMap<(NodeId, NodeId), SimTime>,
     mistakes: BTreeMap<(NodeId, NodeId), u64>,
@@ -47,6 +50,15 @@ impl DetectorMetrics {
             "time from a crash until the first node suspects it",
         ),
     ];
+
+    /// Creates an observer for `nodes` processes.
+    #[must_use]
+    pub fn new(nodes: u32) -> Self {
+        DetectorMetrics {
+            nodes,
+            ..Self::default()
+        }
+    }
 
     fn on_crash(&mut self, node: NodeId, moment: Moment) {
         let before = self.false_suspicions.clone();
@@ -92,9 +104,11 @@ impl<G: Guarantee> Property<Detector<G>> for DetectorMetrics {
         match *observation {
             Observation::Indicated(observer, _) if self.failures.is_untrusted(observer) => (),
             Observation::Indicated(observer, DetectorEvent::Suspect(suspect)) => {
+                self.suspicions.insert((*suspect, observer));
                 self.on_suspect(observer, *suspect, moment);
             }
             Observation::Indicated(observer, DetectorEvent::Restore(suspect)) => {
+                self.suspicions.remove(&(*suspect, observer));
                 if let Some(since) = self.false_suspicions.remove(&(observer, *suspect)) {
                     self.mistake_durations.add(since, moment);
                 }
@@ -108,8 +122,8 @@ impl<G: Guarantee> Property<Detector<G>> for DetectorMetrics {
         Ok(())
     }
 
-    fn finish(&mut self, _: &RunEnd) -> CheckResult {
-        CheckResult::Measured(vec![
+    fn finish(&mut self, end: &RunEnd) -> CheckResult {
+        let mut measurements = vec![
             Measurement {
                 name: "mistakes",
                 value: MeasuredValue::CountPerPair(self.mistakes.clone()),
@@ -117,7 +131,23 @@ impl<G: Guarantee> Property<Detector<G>> for DetectorMetrics {
             Measurement::durations("mistake_duration", &self.mistake_durations),
             Measurement::durations("detection_time", &self.detection),
             Measurement::durations("first_detection", &self.first_detection),
-        ])
+        ];
+        let (mut undetected, mut unnoticed) = (vec![], vec![]);
+        for (crashed, (since, is_detected)) in &self.down {
+            let suspects = |node: &NodeId| self.suspicions.contains(&(*crashed, *node));
+            let observers = || self.failures.correct(self.nodes);
+            undetected.extend(observers().filter(|it| !suspects(it)).map(|_| *since));
+            unnoticed
+                .extend((!is_detected && !observers().any(|it| suspects(&it))).then_some(*since));
+        }
+        measurements.extend(Measurement::pending(
+            "mistake_duration",
+            self.false_suspicions.values().copied(),
+            end,
+        ));
+        measurements.extend(Measurement::pending("detection_time", undetected, end));
+        measurements.extend(Measurement::pending("first_detection", unnoticed, end));
+        CheckResult::Measured(measurements)
     }
 }
 

@@ -106,7 +106,12 @@ fn epidemic(outcome: &SimOutcome, nodes: u32) -> Epidemic {
                     ..
                 },
             ) => *numerator as f64 / *denominator as f64,
-            Some(MeasuredValue::Durations(_) | MeasuredValue::CountPerPair(_)) | None => 0.0,
+            Some(
+                MeasuredValue::Durations(_)
+                | MeasuredValue::Pending(_)
+                | MeasuredValue::CountPerPair(_),
+            )
+            | None => 0.0,
         }
     };
     Epidemic {

@@ -97,9 +97,11 @@ impl<Q: AtLeast<FairLoss>> HostedBroker<Q> {
         match effect {
             // These events make no durability guarantee. If one were withheld and this leader crashed, the write could
             // survive without the report.
-            Effect::Indicate(MessageEvent::Routed { .. } | MessageEvent::ReplayReceived { .. }) => {
-                false
-            }
+            Effect::Indicate(
+                MessageEvent::Routed { .. }
+                | MessageEvent::ReplayReceived { .. }
+                | MessageEvent::Removed { .. },
+            ) => false,
             _ if Self::is_confirm(effect) => self.confirms == Confirms::AfterCommit,
             _ => matches!(effect, Effect::Request(_) | Effect::Indicate(_)),
         }

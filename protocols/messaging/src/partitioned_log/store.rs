@@ -273,15 +273,14 @@ impl Disk for LogStore {
                     (*number, [partition.start_offset(), partition.end_offset()])
                 };
                 let bounds = self.partitions.iter().map(bounds).collect();
-                self.offsets.rewind(replay, &bounds);
-                // Deleted records are not replayed, so their results must still be reported after a failover.
-                for ((group, partition), records) in &mut self.saved_results {
-                    let start = self
-                        .partitions
-                        .get(partition)
-                        .map_or(0, Partition::start_offset);
-                    records.retain(|(offset, _)| !replay.applies_to(*group) || *offset < start);
+                // The results of the last commits may not have been reported yet, and their records may never be replayed.
+                for partition in Vec::from_iter(self.partitions.keys().copied()) {
+                    self.save_last_results(PartitionOffset {
+                        partition,
+                        offset: u64::MAX,
+                    });
                 }
+                self.offsets.rewind(replay, &bounds);
             }
             LogChange::Batch(changes) => {
                 for change in changes {

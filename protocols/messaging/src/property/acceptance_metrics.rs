@@ -17,6 +17,7 @@ use crate::port::{MessageEvent, Messaging, RemovalReason};
 pub struct AcceptanceMetrics {
     failures: FailurePattern,
     published: Stopwatch<MessageId>,
+    unconfirmed: Stopwatch<MessageId>,
     retention_time: Histogram,
     accepted: u64,
 }
@@ -50,14 +51,18 @@ impl Property<Messaging> for AcceptanceMetrics {
             Observation::Indicated(node, _) if self.failures.is_untrusted(*node) => (),
             Observation::Indicated(_, MessageEvent::Published(id)) => {
                 self.published.restart(*id, moment.at);
+                self.unconfirmed.restart(*id, moment.at);
             }
             Observation::Indicated(_, MessageEvent::Rejected(id)) => {
                 self.published.cancel(id);
+                self.unconfirmed.cancel(id);
             }
             Observation::Indicated(_, MessageEvent::Accepted(id)) => {
                 self.accepted += 1;
                 self.published.lap(id, moment);
+                self.unconfirmed.cancel(id);
             }
+            Observation::Crashed(node) => self.unconfirmed.retain(|id| id.producer.node != *node),
             Observation::Indicated(_, MessageEvent::Removed { id, reason, .. }) => {
                 if let (Some(published), RemovalReason::Deleted) =
                     (self.published.cancel(id), reason)
@@ -77,6 +82,11 @@ impl Property<Messaging> for AcceptanceMetrics {
         ];
         let rate = Measurement::per_second("accepted_per_second", self.accepted, end);
         measurements.extend(rate);
+        measurements.extend(Measurement::pending(
+            "accept_latency",
+            self.unconfirmed.starts(),
+            end,
+        ));
         CheckResult::Measured(measurements)
     }
 }

@@ -5,8 +5,10 @@ use alloc::format;
 use alloc::vec::Vec;
 
 use base::seen::SeenSet;
+use kernel::id::NodeId;
 use kernel::property::{Checker, Description, Exempt, Observation, leads_to};
 
+use crate::Replay;
 use crate::port::{MessageEvent, Messaging};
 use crate::{MessageId, ProducerId};
 
@@ -14,6 +16,9 @@ use crate::{MessageId, ProducerId};
 ///
 /// Each consumer group to which the replay applies must process the record. Records that the log reports as removed are
 /// exempt, even if they are removed during the replay. Replays from other offsets are not checked.
+///
+/// A deposed leader can learn that its replay committed long after its successor served that replay. A record therefore
+/// counts if it was processed at any time after the leader received the replay.
 pub(super) fn every_record_replayed() -> impl Checker<Messaging> {
     leads_to::<Messaging, MessageId, (), _>(
         "record",
@@ -31,15 +36,28 @@ pub(super) fn every_record_replayed() -> impl Checker<Messaging> {
                 MessageEvent::Partitioned { id, partition } => {
                     log.partitions.insert(*id, *partition);
                 }
+                MessageEvent::ReplayReceived { replay, partition } if replay.start_offset == 0 => {
+                    let copies = log.copies(Some(*partition)).collect();
+                    log.unread.insert((node, Some(*partition), *replay), copies);
+                }
                 MessageEvent::Replayed { replay, partition } if replay.start_offset == 0 => {
-                    for copy in log.copies(*partition) {
-                        if replay.applies_to(copy.producer.group()) {
+                    let unread = log.unread.get(&(node, *partition, *replay));
+                    for copy in log
+                        .copies(*partition)
+                        .filter(|it| replay.applies_to(it.producer.group()))
+                    {
+                        if unread.is_some_and(|it| !it.contains(&copy)) {
+                            cx.count();
+                        } else {
                             pending.add(copy, cx.moment, node, ());
                         }
                     }
                 }
                 MessageEvent::Processed { id, .. } | MessageEvent::Read { id, .. } => {
                     cx.count_if(pending.discharge(id, cx.moment));
+                    log.unread
+                        .values_mut()
+                        .for_each(|copies| _ = copies.remove(id));
                 }
                 MessageEvent::Removed { id, .. } => {
                     log.removed.insert_from(id.producer, id.seq);
@@ -71,6 +89,8 @@ struct Log {
     groups: Vec<u8>,
     /// The partition that the producer chose for each record, if partitions are replayed separately.
     partitions: BTreeMap<MessageId, u32>,
+    /// The records that have not been processed since a leader last received a replay, by leader and partition.
+    unread: BTreeMap<(NodeId, Option<u32>, Replay), BTreeSet<MessageId>>,
 }
 
 impl Log {

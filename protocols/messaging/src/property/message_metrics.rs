@@ -97,7 +97,7 @@ impl Property<Messaging> for MessageMetrics {
                     reason,
                     failures,
                 },
-            ) => {
+            ) if *reason != RemovalReason::Compacted => {
                 let is_known = self.published.cancel(id).is_some();
                 if is_known && *reason == RemovalReason::DeadLettered {
                     self.dead_letters += 1;
@@ -120,7 +120,13 @@ impl Property<Messaging> for MessageMetrics {
             Measurement::ratio("deliveries_per_message", self.deliveries, attempted),
             Measurement::ratio("dead_letter_ratio", self.dead_letters, attempted),
         ];
-        measurements.extend(ratios.into_iter().flatten());
+        let pending = [
+            "end_to_end_latency",
+            "deliveries_per_message",
+            "dead_letter_ratio",
+        ]
+        .map(|name| Measurement::pending(name, self.published.starts(), end));
+        measurements.extend(ratios.into_iter().chain(pending).flatten());
         CheckResult::Measured(measurements)
     }
 }

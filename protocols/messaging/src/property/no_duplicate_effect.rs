@@ -17,14 +17,14 @@ use crate::{MessageId, Replay};
 ///
 /// After a replay, each earlier message in its range may be processed once more. A node may also report an earlier
 /// result again at the moment it recovers or becomes leader, or at any time after another node replaces it as leader.
-/// A queue consumer may repeat only an attempt that it has reported itself and recovered from its inbox.
+/// A queue consumer may repeat only an effect that it has reported itself and recovered from its inbox.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct NoDuplicateEffect {
     repeat_tracker: RepeatTracker,
     /// For each message, the last moment at which it was processed and the number of times that it was processed.
     processed: BTreeMap<MessageId, (Ignored<Moment>, usize)>,
-    /// The message, node and attempt number of each `Processed` event.
-    attempts: BTreeSet<(MessageId, NodeId, u32)>,
+    /// The message, node and inbox position of each `Processed` event.
+    reported: BTreeSet<(MessageId, NodeId, u64)>,
     /// The replays that may have started, each with its partition.
     replays: Vec<(Replay, Option<u32>)>,
     /// The number of replays that had started when each message was published. Messages that precede all replays have
@@ -63,8 +63,8 @@ impl Property<Messaging> for NoDuplicateEffect {
             }
             MessageEvent::Processed { id, .. } | MessageEvent::Read { id, .. } => {
                 let known = self.processed.get(id).copied();
-                let is_new_effect = matches!(event, MessageEvent::Processed { attempt, is_recovered, .. }
-                    if self.attempts.insert((*id, node, *attempt)) || !is_recovered);
+                let is_new_effect = matches!(event, MessageEvent::Processed { inbox_position, is_recovered, .. }
+                    if self.reported.insert((*id, node, *inbox_position)) || !is_recovered);
                 if known.is_some()
                     && !is_new_effect
                     && self.repeat_tracker.may_repeat(node, *id, moment)

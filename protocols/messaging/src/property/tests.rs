@@ -44,6 +44,7 @@ fn processed_id(node: u32, id: MessageId) -> (NodeId, MessageEvent) {
         attempt: 1,
         queue_position: 0,
         is_recovered: false,
+        inbox_position: 1,
     };
     (NodeId(node), indication)
 }

@@ -22,8 +22,8 @@ struct Effect<'e> {
     key: &'e Text,
     partition: u32,
     offset: u64,
-    /// The attempt number, or `None` for a log record.
-    attempt: Option<u32>,
+    /// The position in the inbox, or `None` for a log record.
+    inbox_position: Option<u64>,
     /// Whether the node may have found the effect on its disk.
     may_be_stored: bool,
 }
@@ -78,14 +78,15 @@ pub fn check(h: &History, info: &PropertyInfo) -> Option<Verdict> {
             id,
             key,
             queue_position,
-            attempt,
+            inbox_position,
             is_recovered,
+            ..
         } => Some(Effect {
             id: *id,
             key,
             partition: 0,
             offset: *queue_position,
-            attempt: Some(*attempt),
+            inbox_position: Some(*inbox_position),
             may_be_stored: *is_recovered,
         }),
         Read {
@@ -97,7 +98,7 @@ pub fn check(h: &History, info: &PropertyInfo) -> Option<Verdict> {
             key,
             partition: at.partition,
             offset: at.offset,
-            attempt: None,
+            inbox_position: None,
             may_be_stored: true,
         }),
         _ => None,
@@ -133,11 +134,13 @@ pub fn check(h: &History, info: &PropertyInfo) -> Option<Verdict> {
                         .any(|e| (e.node, e.at) == (x.node, x.at))
             };
             let is_repeat = |x: &Event<Effect>| {
-                let attempt = |e: &Event<Effect>| (e.node, e.value.id, e.value.attempt);
+                let inbox_position =
+                    |e: &Event<Effect>| (e.node, e.value.id, e.value.inbox_position);
                 let mut earlier = events_before(&effects, x.index).iter();
                 may_repeat(x)
                     && x.value.may_be_stored
-                    && (x.value.attempt.is_none() || earlier.any(|y| attempt(y) == attempt(x)))
+                    && (x.value.inbox_position.is_none()
+                        || earlier.any(|y| inbox_position(y) == inbox_position(x)))
             };
             always(
                 effects.iter().filter(|x| !is_first(x) && !is_repeat(x)),
@@ -158,8 +161,8 @@ pub fn check(h: &History, info: &PropertyInfo) -> Option<Verdict> {
                             ReplayReceived { replay, partition } => (replay, Some(partition)),
                             _ => return false,
                         };
-                        let is_in_range =
-                            x.value.attempt.is_some() || x.value.offset >= replay.start_offset;
+                        let is_in_range = x.value.inbox_position.is_some()
+                            || x.value.offset >= replay.start_offset;
                         scope == partition && is_in_range && replay.applies_to(id.producer.group())
                     };
                     let started = earlier
@@ -246,7 +249,18 @@ pub fn check(h: &History, info: &PropertyInfo) -> Option<Verdict> {
                 let Some(groups) = groups(&events) else {
                     return Excluded;
                 };
-                all(events_before(&events, e.index), |accepted| {
+                // The replay may have committed at any time since this leader received it.
+                let is_receipt = |x: &&Event<MessageEvent>| {
+                    x.node == e.node
+                        && partition.is_some_and(|partition| {
+                            x.value == ReplayReceived { replay, partition }
+                        })
+                };
+                let received = events_before(&events, e.index)
+                    .iter()
+                    .rfind(is_receipt)
+                    .map_or(e.index, |x| x.index);
+                all(events_before(&events, received), |accepted| {
                     let Accepted(record) = accepted.value else {
                         return Holds;
                     };
@@ -261,7 +275,7 @@ pub fn check(h: &History, info: &PropertyInfo) -> Option<Verdict> {
                                 e.at,
                                 first_point(&events, |x| match x.value {
                                     Read { id, .. } | Processed { id, .. } => {
-                                        id == record.for_group(*group) && x.index > e.index
+                                        id == record.for_group(*group) && x.index > received
                                     }
                                     Removed { id, .. } => id == record,
                                     _ => false,

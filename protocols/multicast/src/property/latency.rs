@@ -103,11 +103,28 @@ impl<P: Payload, G: Guarantee> Property<MulticastPort<P, G>> for DeliveryLatency
         Ok(())
     }
 
-    fn finish(&mut self, _: &RunEnd) -> CheckResult {
-        CheckResult::Measured(vec![Measurement::durations(
-            "delivery_latency",
-            &self.latencies,
-        )])
+    fn finish(&mut self, end: &RunEnd) -> CheckResult {
+        // In an idle system, the missing deliveries never happen.
+        let records = self
+            .table
+            .records
+            .iter()
+            .filter(|_| end.idle_since.is_none());
+        let records = records.filter(|((origin, _), _)| !self.table.failures.is_untrusted(*origin));
+        let starts = records
+            .filter_map(|((origin, _), record)| Some((*origin, record, record.last_multicast?.0)))
+            .flat_map(|(origin, record, last)| {
+                let receivers = self
+                    .table
+                    .correct_members_since(last)
+                    .filter(move |node| *node != origin);
+                receivers
+                    .flat_map(|node| record.delivery_count(node)..record.multicast_count)
+                    .map(move |_| last.at)
+            });
+        let mut measurements = vec![Measurement::durations("delivery_latency", &self.latencies)];
+        measurements.extend(Measurement::pending("delivery_latency", starts, end));
+        CheckResult::Measured(measurements)
     }
 }
 

@@ -104,6 +104,15 @@ impl<V: Payload> OperationTracker<V> {
         self.failures.is_untrusted(node)
     }
 
+    /// Returns the invocation of each pending read.
+    pub(super) fn pending_reads(&self) -> impl Iterator<Item = Moment> {
+        self.pending
+            .values()
+            .flatten()
+            .filter(|it| it.operation == RegisterOperation::Read)
+            .map(|it| it.invoked_at)
+    }
+
     /// Returns the invocation time of the oldest pending operation. Returns `now` if no operation is pending.
     pub(super) fn oldest_invocation(&self, now: Moment) -> Moment {
         let first = |calls: &VecDeque<Call<V>>| calls.front().map(|call| call.invoked_at);

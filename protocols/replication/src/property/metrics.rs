@@ -48,8 +48,13 @@ impl<V: Payload, G: Guarantee> Property<Register<V, G>> for RegisterMetrics<V> {
         Ok(())
     }
 
-    fn finish(&mut self, _: &RunEnd) -> CheckResult {
+    fn finish(&mut self, end: &RunEnd) -> CheckResult {
         let ratio = Measurement::ratio("stale_ratio", self.stale, self.regularity.reads());
-        CheckResult::Measured(ratio.into_iter().collect())
+        let pending = Measurement::pending(
+            "stale_ratio",
+            self.regularity.calls.pending_reads().map(|it| it.at),
+            end,
+        );
+        CheckResult::Measured(ratio.into_iter().chain(pending).collect())
     }
 }

@@ -20,7 +20,7 @@ use crate::port::{Register, RegisterOperation, Reply};
 /// A read that returns several values violates the property.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Regularity<V> {
-    calls: OperationTracker<V>,
+    pub(super) calls: OperationTracker<V>,
     /// The writes whose values a pending or future read may still return.
     writes: Vec<Write<V>>,
     reads: u64,

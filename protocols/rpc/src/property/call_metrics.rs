@@ -1,10 +1,12 @@
 //! Metrics for the cost and the outcomes of remote calls.
 
+use kernel::property::Stopwatch;
 use kernel::property::{
     CheckResult, Measurement, Metric, Moment, Observation, Property, RunEnd, Violation,
 };
 
 use super::observer::{Observer, Occurrence, RpcObservation};
+use crate::IdempotencyKey;
 use crate::port::{CallOutcome, Rpc};
 use crate::service::Service;
 
@@ -15,6 +17,7 @@ use crate::service::Service;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct CallMetrics {
     observer: Observer,
+    pending: Stopwatch<IdempotencyKey>,
     begun: u64,
     ended: u64,
     succeeded: u64,
@@ -47,10 +50,20 @@ impl<S: Service> Property<Rpc<S>> for CallMetrics {
         observation: &Observation<'_, Rpc<S>>,
     ) -> Result<(), Violation> {
         match self.observer.observe(moment, observation) {
-            Some(RpcObservation::Begun { .. }) => self.begun += 1,
+            Some(RpcObservation::Begun { key, .. }) => {
+                self.begun += 1;
+                self.pending.start(key, moment.at);
+            }
+            Some(RpcObservation::Crashed(node) | RpcObservation::Untrusted(node)) => {
+                self.pending.retain(|key| key.client != node)
+            }
             Some(RpcObservation::Ended {
-                outcome, attempts, ..
+                key,
+                outcome,
+                attempts,
+                ..
             }) => {
+                self.pending.cancel(&key);
                 self.ended += 1;
                 self.succeeded += u64::from(matches!(outcome, CallOutcome::Success(_)));
                 self.attempts += u64::from(attempts);
@@ -73,7 +86,9 @@ impl<S: Service> Property<Rpc<S>> for CallMetrics {
             Measurement::ratio("executions", self.executions, self.begun),
             Measurement::per_second("throughput", self.succeeded, end),
         ];
-        CheckResult::Measured(measurements.into_iter().flatten().collect())
+        let pending = ["attempts", "success_ratio", "executions"]
+            .map(|name| Measurement::pending(name, self.pending.starts(), end));
+        CheckResult::Measured(measurements.into_iter().chain(pending).flatten().collect())
     }
 }
 

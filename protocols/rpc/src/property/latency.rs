@@ -1,9 +1,7 @@
 //! The latency metric of remote calls.
 
-use alloc::vec;
-
 use kernel::property::{
-    CheckResult, Measurement, Metric, Moment, Observation, Property, RunEnd, Stopwatch, Violation,
+    CheckResult, Metric, Moment, Observation, Property, RunEnd, Stopwatch, Violation,
 };
 
 use super::observer::{Observer, RpcObservation};
@@ -53,11 +51,8 @@ impl<S: Service> Property<Rpc<S>> for Latency {
         Ok(())
     }
 
-    fn finish(&mut self, _: &RunEnd) -> CheckResult {
-        CheckResult::Measured(vec![Measurement::durations(
-            "call_latency",
-            &self.calls.durations,
-        )])
+    fn finish(&mut self, end: &RunEnd) -> CheckResult {
+        CheckResult::Measured(self.calls.measurements("call_latency", end))
     }
 }
 

@@ -94,32 +94,65 @@ pub struct Version {
 #[payload]
 #[derive(Default)]
 pub struct Data {
-    /// For each store, the version that the last read returned.
+    /// The versions that reads returned, in order.
     pub read: Vec<Version>,
-    /// For each store, the version that the last write created.
+    /// The versions that writes created, in order.
     pub written: Vec<Version>,
+    /// Each read that followed another access to the same store. Parallel steps are not ordered.
+    pub program_order: Vec<LaterRead>,
     /// The size of the body in bytes.
     pub size: u32,
 }
 
+/// A read that a request issued after an earlier access had finished.
+#[payload(Copy)]
+#[display("{read} after {earlier}")]
+pub struct LaterRead {
+    /// The version that the earlier access created or returned.
+    pub earlier: Version,
+    /// Whether the earlier access was a write.
+    pub follows_write: bool,
+    /// The version that the read returned.
+    pub read: Version,
+}
+
 impl Data {
-    /// Takes the versions that `later` has, and keeps the others and the size.
-    pub fn update(&mut self, later: Data) {
-        for (versions, later) in [
-            (&mut self.read, later.read),
-            (&mut self.written, later.written),
-        ] {
-            versions.retain(|old| later.iter().all(|new| new.store != old.store));
-            versions.extend(later);
+    /// Adds the accesses of a later step, and keeps the size.
+    pub fn append(&mut self, mut later: Data) {
+        for (versions, follows_write) in [(&self.read, false), (&self.written, true)] {
+            for &earlier in versions {
+                let reads = later.read.iter().filter(|read| read.store == earlier.store);
+                later.program_order.extend(reads.map(|&read| LaterRead {
+                    earlier,
+                    follows_write,
+                    read,
+                }));
+            }
         }
+        self.merge(later);
     }
 
-    /// Returns the content that other clients may see. They must not mistake the writes for their own.
+    /// Adds the accesses of a parallel step, and keeps the size.
+    pub fn merge(&mut self, other: Data) {
+        fn extend<T: PartialEq>(items: &mut Vec<T>, added: Vec<T>) {
+            items.retain(|it| !added.contains(it));
+            items.extend(added);
+        }
+        extend(&mut self.read, other.read);
+        extend(&mut self.written, other.written);
+        extend(&mut self.program_order, other.program_order);
+    }
+
+    /// Returns the content that other clients may see: the last read of each store. They must not mistake the writes for their own.
     #[must_use]
     pub fn shared(&self) -> Data {
+        let is_last = |version: &Version| {
+            self.read.iter().rfind(|it| it.store == version.store) == Some(version)
+        };
         Data {
-            written: Vec::new(),
-            ..self.clone()
+            read: self.read.iter().copied().filter(is_last).collect(),
+            size: self.size,
+            ..Data::default()
         }
     }
 }

@@ -9,8 +9,10 @@ use kernel::prelude::*;
 use super::cache::Cache;
 use super::graph::{Graph, SharedGraph};
 use super::program::{CacheEntry, Command, Instruction, Op};
+use super::{CacheEvent, Indication};
 use crate::CallResult;
 use crate::ErrorCause;
+use crate::IdempotencyKey;
 use crate::caller::CompletedCall;
 use crate::executor::{Action, Handler, JobContext, fixed};
 use crate::services::{
@@ -34,6 +36,8 @@ pub(super) struct SharedState {
     pub is_polling: bool,
     /// The rows that polling has returned and that have no job yet, as pairs of key and version.
     pub polled: Vec<(u64, u64)>,
+    /// The indications that have not been emitted yet.
+    pub indications: Vec<Indication>,
     cache: Cache,
     /// The jobs that wait for another job's computation, by program, instruction and key.
     followers: BTreeMap<(usize, usize, u64), Vec<u32>>,
@@ -134,7 +138,7 @@ impl Handler for Interpreter {
         match (first, second) {
             (Reply::Data(mut first), Reply::Data(second)) => {
                 first.size = first.size.max(second.size);
-                first.update(second);
+                first.merge(second);
                 Reply::Data(first)
             }
             (Reply::Data(_), other) | (other, _) => other,
@@ -289,7 +293,10 @@ impl<'a> Run<'a, '_> {
                     .cache_entries()
                     .unwrap_or(1);
                 if let Operation::Cache(command) = &self.job.request.operation {
-                    match self.state.cache.apply(command, capacity, fx.monotonic()) {
+                    let reply = self.state.cache.apply(command, capacity, fx.monotonic());
+                    let event = CacheEvent::new(self.job.request, command, &reply);
+                    self.state.indications.extend(event.map(Indication::Cache));
+                    match reply {
                         Reply::Data(data) => self.task.data = data,
                         reply => self.task.reply = Some(Box::new(reply)),
                     }
@@ -343,12 +350,12 @@ impl<'a> Run<'a, '_> {
         match (result, op) {
             (None | Some(CallResult::Success(Reply::Miss)), _) => (),
             (Some(CallResult::Success(Reply::Row(number))), op) => {
-                let versions = match op {
-                    Op::Execute(Operation::Write) => &mut task.data.written,
-                    _ => &mut task.data.read,
-                };
-                versions.retain(|version| version.store != store);
-                versions.push(Version { store, number });
+                let mut access = Data::default();
+                match op {
+                    Op::Execute(Operation::Write) => access.written.push(Version { store, number }),
+                    _ => access.read.push(Version { store, number }),
+                }
+                task.data.append(access);
             }
             (Some(CallResult::Success(Reply::Changes(rows))), Op::Poll { .. }) => {
                 self.state.cursor = rows
@@ -365,7 +372,11 @@ impl<'a> Run<'a, '_> {
             (Some(CallResult::Success(Reply::Changes(_))), _) => (),
             (Some(CallResult::Success(Reply::Data(data))), op) => {
                 let size = data.size;
-                task.data.update(data);
+                match op {
+                    // A stored result repeats the accesses of an earlier attempt.
+                    Op::Cache { entry, .. } if entry.is_per_call => task.data.merge(data),
+                    _ => task.data.append(data),
+                }
                 if matches!(op, Op::Call { .. } | Op::Cache { .. }) {
                     task.unparsed += u64::from(size);
                 }
@@ -395,7 +406,7 @@ impl<'a> Run<'a, '_> {
     }
 
     fn call<P: Protocol>(
-        &self,
+        &mut self,
         endpoint: usize,
         (key, size): (u64, u32),
         operation: Operation,
@@ -405,13 +416,21 @@ impl<'a> Run<'a, '_> {
             .graph
             .route((self.service, endpoint), key, &self.state.scale, fx);
         let endpoint = self.graph.endpoints[endpoint].name.clone();
+        let subcall = self
+            .job
+            .key
+            .subcall
+            .wrapping_add(self.instruction().subcall);
+        self.state.indications.push(Indication::Calling(
+            IdempotencyKey {
+                subcall,
+                ..self.job.key
+            },
+            endpoint.clone(),
+        ));
         Action::Call {
             edge,
-            subcall: self
-                .job
-                .key
-                .subcall
-                .wrapping_add(self.instruction().subcall),
+            subcall,
             request: Request {
                 endpoint,
                 key,

@@ -32,9 +32,12 @@ mod step;
 mod telemetry;
 
 pub use data::{
-    CacheAction, CacheCommand, CacheItem, Data, Operation, Reply, Request, Rows, Table, Version,
+    CacheAction, CacheCommand, CacheItem, Data, LaterRead, Operation, Reply, Request, Rows, Table,
+    Version,
 };
 pub use message::Datagram;
 pub use port::{Indication, Invoke, Keys, ServiceGraph, permille};
 pub use protocol_spec::ServicesSettings;
-pub use telemetry::{CallSpan, CallStatus, Capacity, Peak, ServerSpan, ServerStatus, Usage};
+pub use telemetry::{
+    CacheAccess, CacheEvent, CallSpan, CallStatus, Capacity, Peak, ServerSpan, ServerStatus, Usage,
+};

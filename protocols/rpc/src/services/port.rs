@@ -4,7 +4,9 @@ use kernel::prelude::*;
 use kernel::text::Text;
 use macros::payload;
 
+use super::CacheEvent;
 use super::{CallSpan, Capacity, Peak, Rows, ServerSpan, Usage};
+use crate::IdempotencyKey;
 use crate::Rpc;
 
 /// The port of every node in a service graph. Clients accept requests, and all nodes report telemetry.
@@ -101,4 +103,9 @@ pub enum Indication {
     /// A poller fetched a row with this version.
     #[display("polled version {}", SimDuration::from_nanos(*_0))]
     Polled(u64),
+    /// A handler started a call to an endpoint.
+    #[display("call {_0} {} started", _1.as_str())]
+    Calling(IdempotencyKey, Text),
+    /// A cache returned, stored or removed a row.
+    Cache(CacheEvent),
 }

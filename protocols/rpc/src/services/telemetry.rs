@@ -3,12 +3,14 @@
 //! Source: Sigelman et al. 2010 (Dapper). The spans of one request share the client's idempotency key, and the subcall
 //! number identifies a call within the request. Durations are measured on the node's monotonic clock.
 
+use alloc::vec::Vec;
 use core::fmt;
 
 use kernel::prelude::*;
 use kernel::text::Text;
 use macros::payload;
 
+use super::data::{CacheAction, CacheCommand, CacheItem, Reply, Request, Version};
 use crate::{ErrorCause, IdempotencyKey};
 
 /// A call as its caller observed it, including all attempts.
@@ -90,6 +92,71 @@ pub enum ServerStatus {
     /// The server discarded the request because it was canceled or its deadline had passed.
     #[display("dropped")]
     Dropped,
+}
+
+/// An access to the copy of a row in a cache.
+#[payload]
+pub struct CacheEvent {
+    /// The endpoint that was called.
+    pub endpoint: Text,
+    /// The key of the row.
+    pub key: u64,
+    /// The kind of access.
+    pub access: CacheAccess,
+    /// The versions from which the entry was computed.
+    pub versions: Vec<Version>,
+}
+
+/// The kind of a [`CacheEvent`].
+#[payload(Copy)]
+pub enum CacheAccess {
+    /// A lookup found the entry.
+    #[display("returned")]
+    Hit,
+    /// The entry was created or replaced.
+    #[display("stored")]
+    Store,
+    /// The entry was removed, if it existed.
+    #[display("invalidated")]
+    Invalidate,
+}
+
+impl CacheEvent {
+    /// Returns the event for a command, unless it missed or its entry holds no row of a database.
+    pub(super) fn new(
+        request: &Request,
+        command: &CacheCommand,
+        reply: &Reply,
+    ) -> Option<CacheEvent> {
+        let CacheItem::Row(key) = command.item else {
+            return None;
+        };
+        let (access, versions) = match (&command.action, reply) {
+            (CacheAction::Get, Reply::Data(data)) if !data.read.is_empty() => {
+                (CacheAccess::Hit, data.read.clone())
+            }
+            (CacheAction::Set(data), _) if !data.read.is_empty() => {
+                (CacheAccess::Store, data.read.clone())
+            }
+            (CacheAction::Delete, _) => (CacheAccess::Invalidate, Vec::new()),
+            _ => return None,
+        };
+        Some(CacheEvent {
+            endpoint: request.endpoint.clone(),
+            key,
+            access,
+            versions,
+        })
+    }
+}
+
+impl fmt::Display for CacheEvent {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "cached row {} {}", self.key, self.access)?;
+        self.versions
+            .iter()
+            .try_for_each(|version| write!(f, ", {version}"))
+    }
 }
 
 /// The identity and the resources of a node. A node reports them at startup and whenever they change.

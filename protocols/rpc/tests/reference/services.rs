@@ -2,7 +2,7 @@
 //!
 //! Source: Terry et al. 1994, "Session guarantees for weakly consistent replicated data", §3.1 and §3.2. A session is
 //! one incarnation of a client. A replica applies the writes to a row in order, so it has a write if and only if its
-//! version of the row is at least that of the write.
+//! version of the row is that of the same write or of one that was executed later.
 
 use kernel::either::Either;
 use kernel::property::PropertyInfo;
@@ -74,8 +74,33 @@ pub fn check(h: &History, info: &PropertyInfo) -> Option<Verdict> {
         }
     };
     let calls: Vec<Call> = select(&events, started).iter().map(call).collect();
+    let all_events = h.all_indications::<Indication>();
+    // The index of the write that created a version, among the events before `before`.
+    let executed = |row: u64, version: &Version, before: usize| {
+        let store = |write: &Event<Indication>| {
+            let mut earlier = events_before(&all_events, write.index)
+                .iter()
+                .rev()
+                .filter(|e| e.node == write.node);
+            let index = earlier.find_map(|e| match &e.value {
+                Indication::Capacity(it) => Some(it.index),
+                _ => None,
+            });
+            write.node.0.saturating_sub(index.unwrap_or(0))
+        };
+        let is_write = |e: &&Event<Indication>| matches!(&e.value, Indication::Rpc(Either::Right(x)) if x.request.operation == Operation::Write && x.request.key == row && x.reply == Reply::Row(version.number));
+        events_before(&all_events, before)
+            .iter()
+            .filter(is_write)
+            .find(|e| store(e) == version.store.0)
+            .map(|e| e.index)
+    };
+    let is_as_recent = |call: &Call, read: &Version, required: &Version| {
+        let end = call.end.map_or(0, |end| end.index);
+        executed(call.row, read, end) >= executed(call.row, required, end)
+    };
     // Every read includes the `required` version of each earlier call of its session on the same row.
-    let reads_include = |required: fn(&Data) -> &[Version]| {
+    let reads_include = |required: fn(&Data) -> &[Version], are_writes: bool| {
         all(&calls, |later| {
             always(&calls, |earlier| {
                 let precedes = earlier.begin.node == later.begin.node
@@ -83,11 +108,19 @@ pub fn check(h: &History, info: &PropertyInfo) -> Option<Verdict> {
                     && earlier.end.is_some_and(|end| end.index < later.begin.index);
                 let includes = |required: &Version| {
                     let mut reads = later.data.read.iter();
-                    reads.all(|read| read.store != required.store || read.number >= required.number)
+                    reads.all(|read| {
+                        read.store != required.store || is_as_recent(later, read, required)
+                    })
                 };
-                !precedes
-                    || earlier.row != later.row
-                    || required(&earlier.data).iter().all(includes)
+                let mut own = later
+                    .data
+                    .program_order
+                    .iter()
+                    .filter(|it| it.follows_write == are_writes);
+                own.all(|it| is_as_recent(later, &it.read, &it.earlier))
+                    && (!precedes
+                        || earlier.row != later.row
+                        || required(&earlier.data).iter().all(includes))
             })
         })
     };
@@ -112,8 +145,8 @@ pub fn check(h: &History, info: &PropertyInfo) -> Option<Verdict> {
                     .all(|y| y.value != x.value)
             })
         }
-        "read_your_writes" => reads_include(|data| &data.written),
-        "monotonic_reads" => reads_include(|data| &data.read),
+        "read_your_writes" => reads_include(|data| &data.written, true),
+        "monotonic_reads" => reads_include(|data| &data.read, false),
         _ => return None,
     })
 }

@@ -195,7 +195,7 @@ impl<'a> Comparison<'a> {
         })
     }
 
-    /// Returns the first message or indication of the other run that the failing run lacks or delays.
+    /// Returns the first message of the other run that the failing run lacks or delays.
     pub(super) fn first_missing(&self) -> Option<&'a TraceEvent> {
         let end = self
             .failing
@@ -208,12 +208,7 @@ impl<'a> Comparison<'a> {
             .iter()
             .take_while(|it| end.is_none_or(|end| it.at < end.at));
         recorded
-            .filter(|it| {
-                matches!(
-                    it.kind,
-                    Kind::Send { .. } | Kind::Recv { .. } | Kind::Deliver(_)
-                )
-            })
+            .filter(|it| matches!(it.kind, Kind::Send { .. } | Kind::Recv { .. }))
             .find(|it| self.is_missing(it, it.at))
     }
 }

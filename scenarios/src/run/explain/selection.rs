@@ -56,11 +56,11 @@ impl<'a> Focus<'a> {
                 subject: violation.subject.as_deref(),
                 ..at(violation.since.event)
             },
-            (None, Some((start, end))) => Focus {
+            (None, Some((start, end))) if end.event > 0 => Focus {
                 started: Some(start),
                 ..at(end.event)
             },
-            (None, None) => Focus {
+            (None, _) => Focus {
                 end: u64::MAX,
                 ..at(0)
             },

@@ -17,9 +17,9 @@ mod read;
 mod tests;
 mod write;
 
-use engine::trace::FaultName;
 use std::io;
 
+use engine::trace::FaultName;
 use engine::trace::MODEL_VERSION;
 use engine::trace::frame::FrameFormat;
 use serde::{Deserialize, Serialize};

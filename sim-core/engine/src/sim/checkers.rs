@@ -12,7 +12,7 @@ use kernel::property::{
 use kernel::time::SimDuration;
 
 use super::cluster::SavedCheckers;
-use super::footprint::accounted_size;
+use super::footprint::{BYTES_PER_HASHED_BYTE, accounted_size};
 use super::outcome::PropertyVerdict;
 
 /// The checkers of a run whose top-level port is `P`. Properties observe only the events at that port, not individual
@@ -82,9 +82,7 @@ impl<P: Port> Checkers<P> {
             Check::Property { property, .. } => accounted_size(property),
             Check::Invariant { .. } => 0,
         };
-        // `accounted_size` counts hashed bytes. Checkers consist mostly of maps and short strings, which use about
-        // three bytes of memory per hashed byte.
-        3 * self.entries.iter().map(size).sum::<u64>()
+        BYTES_PER_HASHED_BYTE * self.entries.iter().map(size).sum::<u64>()
     }
 
     pub(super) fn is_empty(&self) -> bool {

@@ -8,6 +8,10 @@ use std::hash::{Hash, Hasher};
 /// Fixed overhead in bytes that each node counts toward the memory limit, in addition to its state.
 pub const BYTES_PER_NODE: u64 = 64;
 
+/// Allocated bytes per accounted byte of a state that has grown. Such a state consists mostly of maps, whose nodes are
+/// half empty and whose entries have padding.
+pub(super) const BYTES_PER_HASHED_BYTE: u64 = 4;
+
 /// The sampling interval. The first `SAMPLE_STRIDE` nodes are all measured. After that, one node in every
 /// `SAMPLE_STRIDE` is measured.
 const SAMPLE_STRIDE: u64 = 64;

@@ -6,7 +6,7 @@ use kernel::time::SimTime;
 
 use super::activity::Activity;
 use super::engine::{AnyEngine, node_id};
-use super::footprint::SizeEstimator;
+use super::footprint::{BYTES_PER_HASHED_BYTE, BYTES_PER_NODE, SizeEstimator};
 use super::interpret::EventCause;
 use super::outcome::{SimOutcome, StopReason};
 use super::schedule::ScheduledEvent;
@@ -19,8 +19,8 @@ const BYTES_PER_TIMER: u64 = 32;
 const BYTES_PER_BACKLOG_ITEM: u64 = 32;
 
 /// Number of events before the first periodic measurement of the node and checker state sizes. The measurement is
-/// repeated whenever the event count has grown by 25%.
-pub(super) const FIRST_MEMORY_CHECK: u64 = 1 << 17;
+/// repeated whenever the event count has grown by 25%, or by 6% near the limit.
+pub(super) const FIRST_MEMORY_CHECK: u64 = 1 << 15;
 
 /// Number of nodes plus messages up to which a run is assumed to fit in the CPU cache. Larger runs use prefetching.
 const PREFETCH_THRESHOLD: usize = 10_000;
@@ -184,12 +184,7 @@ impl AnyEngine<'_> {
                 if self.event_log.last_event() < self.next_memory_check {
                     return None;
                 }
-                self.next_memory_check =
-                    self.event_log.last_event() + self.event_log.last_event() / 4;
-                self.measure_state_size(self.processes.len());
-                self.state_bytes = self
-                    .state_bytes
-                    .saturating_add(self.cluster.checker_bytes());
+                self.measure_memory();
                 next_check = max_event.min(self.next_memory_check);
                 continue;
             }
@@ -209,6 +204,26 @@ impl AnyEngine<'_> {
                 }
             }
         }
+    }
+
+    /// Estimates the memory of the nodes and checkers during a run, and schedules the next measurement.
+    #[cold]
+    fn measure_memory(&mut self) {
+        self.measure_state_size(self.processes.len());
+        let fixed =
+            self.step.env.overlay.memory_bytes() + self.processes.len() as u64 * BYTES_PER_NODE;
+        let nodes = self
+            .state_bytes
+            .saturating_sub(fixed)
+            .saturating_mul(BYTES_PER_HASHED_BYTE);
+        self.state_bytes = nodes
+            .saturating_add(fixed)
+            .saturating_add(self.cluster.checker_bytes());
+        let (events, is_near_limit) = (
+            self.event_log.last_event(),
+            self.state_bytes > self.limits.max_memory / 2,
+        );
+        self.next_memory_check = events + events / if is_near_limit { 16 } else { 4 };
     }
 
     /// Estimates the total size of the node states from the first `built_count` nodes.

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::RunEnd;
 use crate::histogram::Histogram;
 use crate::id::NodeId;
-use crate::time::SimDuration;
+use crate::time::{Moment, SimDuration, SimTime};
 
 /// The definition of a metric that is measured at a port.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -181,6 +181,8 @@ pub enum MeasuredValue {
     },
     /// A histogram of durations.
     Durations(Histogram),
+    /// The ages of the unfinished operations. See [`Measurement::pending`].
+    Pending(Histogram),
 }
 
 impl Measurement {
@@ -196,6 +198,29 @@ impl Measurement {
     pub fn durations(name: &'static str, durations: &Histogram) -> Measurement {
         let value = MeasuredValue::Durations(durations.clone());
         Measurement { name, value }
+    }
+
+    /// Returns the unfinished operations that could add a sample to the ratio or histogram `name`, given their start times.
+    /// Report it in addition to that measurement. An assertion then passes only if these operations cannot change its result.
+    pub fn pending(
+        name: &'static str,
+        starts: impl IntoIterator<Item = SimTime>,
+        end: &RunEnd,
+    ) -> Option<Measurement> {
+        let mut ages = Histogram::new();
+        for start in starts {
+            ages.add(
+                start.min(end.at),
+                Moment {
+                    at: end.at,
+                    event: 0,
+                },
+            );
+        }
+        (ages.count() > 0).then_some(Measurement {
+            name,
+            value: MeasuredValue::Pending(ages),
+        })
     }
 
     /// Returns a ratio, or `None` if the denominator is zero.

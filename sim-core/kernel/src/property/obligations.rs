@@ -195,6 +195,11 @@ impl<K, N> Obligations<K, N> {
     pub fn pending(&self) -> usize {
         self.pending.len()
     }
+
+    /// Returns the pending obligations.
+    pub fn iter(&self) -> impl Iterator<Item = &Obligation<N>> {
+        self.pending.values()
+    }
 }
 
 impl<K: Ord, N> Obligations<K, N> {

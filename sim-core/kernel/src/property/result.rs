@@ -39,7 +39,7 @@ impl CheckResult {
 pub struct Violation {
     /// The way in which the property was violated. A search groups failures by property and kind, never by message.
     pub kind: ViolationKind,
-    /// The ID of the affected message or operation, as traces show it. Explanations list the nodes that received it.
+    /// The ID of the affected message or operation, as traces show it. Explanations include the events that show it.
     pub subject: Option<String>,
     /// The event that violated the property, or that created the obligation that was not met.
     pub since: Moment,

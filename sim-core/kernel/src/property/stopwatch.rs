@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::{Ignored, Moment};
+use super::{Measurement, RunEnd};
 use crate::histogram::Histogram;
 use crate::time::SimTime;
 
@@ -57,6 +58,21 @@ impl<K: Ord> Stopwatch<K> {
     /// Cancels the keys for which the predicate returns `false`.
     pub fn retain(&mut self, keep: impl Fn(&K) -> bool) {
         self.started.retain(|key, _| keep(key));
+    }
+
+    /// Returns the start times of the keys that are being timed.
+    pub fn starts(&self) -> impl Iterator<Item = SimTime> {
+        self.started.values().map(|since| since.0)
+    }
+
+    /// Returns the samples and the [pending](Measurement::pending) keys as the metric `name`.
+    #[must_use]
+    pub fn measurements(&self, name: &'static str, end: &RunEnd) -> Vec<Measurement> {
+        let pending = Measurement::pending(name, self.starts(), end);
+        [Measurement::durations(name, &self.durations)]
+            .into_iter()
+            .chain(pending)
+            .collect()
     }
 
     /// Returns whether `key` is being timed.

@@ -1,6 +1,10 @@
 //! Third-party code in the nodes of a protocol.
 
+use std::sync::atomic::{AtomicBool, Ordering};
+
 use crate::interposer::Interposer;
+
+static ARE_PROGRAMS_FORBIDDEN: AtomicBool = AtomicBool::new(false);
 
 /// The way in which the nodes of a protocol run third-party code.
 #[derive(Clone, Default)]
@@ -53,3 +57,24 @@ pub struct ExternalProgram {
 /// different event, so the run is not repeated.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RealTimeExceeded(pub String);
+
+impl ExternalProgram {
+    /// Forbids this process to start the program of any scenario. Call it before reading files from other people.
+    pub fn forbid_all() {
+        ARE_PROGRAMS_FORBIDDEN.store(true, Ordering::Relaxed);
+    }
+
+    /// Checks that the program may start.
+    ///
+    /// # Errors
+    /// Returns a message for the user after [`ExternalProgram::forbid_all`].
+    pub fn check_consent(&self) -> Result<(), String> {
+        match ARE_PROGRAMS_FORBIDDEN.load(Ordering::Relaxed) {
+            false => Ok(()),
+            true => Err(format!(
+                "repeating this run would start the program {:?}; review `program`, `args` and `env` in its scenario, then pass `--allow-programs`",
+                self.path
+            )),
+        }
+    }
+}

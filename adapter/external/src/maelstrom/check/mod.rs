@@ -284,7 +284,7 @@ fn unique_ids(history: &History, _: &RunEnd) -> Result<CheckResult, Violation> {
     Ok(CheckResult::held(generated.len() as u64, "ID"))
 }
 
-fn measure(history: &History, _: &RunEnd) -> Result<CheckResult, Violation> {
+fn measure(history: &History, end: &RunEnd) -> Result<CheckResult, Violation> {
     let mut latencies = Histogram::new();
     for call in history.completed().filter(|call| is_served(call)) {
         latencies.add(call.invoked.at, call.end());
@@ -299,5 +299,15 @@ fn measure(history: &History, _: &RunEnd) -> Result<CheckResult, Violation> {
         latencies.count(),
         history.completed().count() as u64,
     ));
+    let pending = history
+        .calls
+        .iter()
+        .filter(|it| it.completion.is_none())
+        .map(|it| it.invoked.at);
+    measurements.extend(
+        ["operation_latency", "ok_ratio"]
+            .into_iter()
+            .filter_map(|name| Measurement::pending(name, pending.clone(), end)),
+    );
     Ok(CheckResult::Measured(measurements))
 }

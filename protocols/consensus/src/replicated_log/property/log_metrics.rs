@@ -1,13 +1,13 @@
 //! Metrics for a replicated log: election time, commit latency and the number of terms.
 
+use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec;
 
 use kernel::histogram::Histogram;
 use kernel::id::NodeId;
 use kernel::port::Payload;
 use kernel::property::{
-    CheckResult, Measurement, Metric, Moment, Observation, Property, RunEnd, Stopwatch, Violation,
-    Windowing,
+    CheckResult, Measurement, Metric, Moment, Observation, Property, RunEnd, Violation, Windowing,
 };
 use kernel::time::SimTime;
 
@@ -21,7 +21,11 @@ pub struct LogMetrics<C> {
     leaderless_since: Option<SimTime>,
     elections: Histogram,
     last_term: u64,
-    commits: Stopwatch<C>,
+    /// The node and time of each uncommitted submission, oldest first. The node is `None` if it has crashed since.
+    submitted: BTreeMap<C, VecDeque<(Option<NodeId>, SimTime)>>,
+    /// The highest committed index. An entry is identified by its index, because commands can be equal.
+    commit_index: u64,
+    commits: Histogram,
 }
 
 impl<C> Default for LogMetrics<C> {
@@ -53,7 +57,9 @@ impl<C> LogMetrics<C> {
             leaderless_since: Some(SimTime::ZERO),
             elections: Histogram::default(),
             last_term: 0,
-            commits: Stopwatch::default(),
+            submitted: BTreeMap::new(),
+            commit_index: 0,
+            commits: Histogram::default(),
         }
     }
 }
@@ -66,7 +72,7 @@ impl<C: Payload> Property<ReplicatedLog<C>> for LogMetrics<C> {
     ) -> Result<(), Violation> {
         match observation {
             Observation::Indicated(node, LogIndication::Leader { term, leader })
-                if *leader == Some(*node) =>
+                if *leader == Some(*node) && *term >= self.last_term =>
             {
                 if let Some(since) = self.leaderless_since.take() {
                     self.elections.add(since, moment);
@@ -74,25 +80,54 @@ impl<C: Payload> Property<ReplicatedLog<C>> for LogMetrics<C> {
                 self.leader = *leader;
                 self.last_term = self.last_term.max(*term);
             }
-            Observation::Crashed(node) if self.leader == Some(*node) => {
-                self.leaderless_since.get_or_insert(moment.at);
+            Observation::Crashed(node) => {
+                if self.leader == Some(*node) {
+                    self.leaderless_since.get_or_insert(moment.at);
+                }
+                for (submitter, _) in self.submitted.values_mut().flatten() {
+                    submitter.take_if(|it| it == node);
+                }
             }
-            Observation::Requested(_, LogRequest::Append(command)) => {
-                self.commits.start(command.clone(), moment.at);
-            }
-            Observation::Indicated(_, LogIndication::Committed { command, .. }) => {
-                self.commits.stop(command, moment);
+            Observation::Requested(node, LogRequest::Append(command)) => self
+                .submitted
+                .entry(command.clone())
+                .or_default()
+                .push_back((Some(*node), moment.at)),
+            Observation::Indicated(_, LogIndication::Committed { index, command })
+                if *index > self.commit_index =>
+            {
+                self.commit_index = *index;
+                if let Some(waiting) = self.submitted.get_mut(command)
+                    && let Some((_, since)) = waiting.pop_front()
+                {
+                    self.commits.add(since, moment);
+                    if waiting.is_empty() {
+                        self.submitted.remove(command);
+                    }
+                }
             }
             _ => (),
         }
         Ok(())
     }
 
-    fn finish(&mut self, _: &RunEnd) -> CheckResult {
-        CheckResult::Measured(vec![
+    fn finish(&mut self, end: &RunEnd) -> CheckResult {
+        let mut measurements = vec![
             Measurement::durations("election_time", &self.elections),
-            Measurement::durations("commit_latency", &self.commits.durations),
+            Measurement::durations("commit_latency", &self.commits),
             Measurement::count("terms", self.last_term),
-        ])
+        ];
+        let uncommitted = self
+            .submitted
+            .values()
+            .flatten()
+            .filter_map(|(node, at)| node.map(|_| *at));
+        measurements.extend(Measurement::pending("commit_latency", uncommitted, end));
+        measurements.extend(Measurement::pending(
+            "election_time",
+            self.leaderless_since,
+            end,
+        ));
+        CheckResult::Measured(measurements)
     }
 }

@@ -71,11 +71,18 @@ impl Property<Exclusion> for ExclusionMetrics {
         Ok(())
     }
 
-    fn finish(&mut self, _: &RunEnd) -> CheckResult {
-        CheckResult::Measured(vec![
-            Measurement::count("entries", self.entries),
-            Measurement::durations("waiting_time", &self.waiting.durations),
-            Measurement::durations("synchronization_delay", &self.synchronization_delays),
-        ])
+    fn finish(&mut self, end: &RunEnd) -> CheckResult {
+        let mut measurements = vec![Measurement::count("entries", self.entries)];
+        measurements.extend(self.waiting.measurements("waiting_time", end));
+        measurements.push(Measurement::durations(
+            "synchronization_delay",
+            &self.synchronization_delays,
+        ));
+        measurements.extend(Measurement::pending(
+            "synchronization_delay",
+            self.last_exit,
+            end,
+        ));
+        CheckResult::Measured(measurements)
     }
 }

@@ -8,6 +8,7 @@ use kernel::property::{
     CheckResult, Description, Exempt, FailurePattern, Moment, Obligations, Observation, Property,
     RunEnd, Violation,
 };
+use kernel::time::SimTime;
 
 use crate::MessageId;
 use crate::publish_subscribe::port::{Indication, PubSub, Request};
@@ -46,6 +47,14 @@ impl EverySubscriberNotified {
             allows_reported_miss: true,
             ..Self::default()
         }
+    }
+
+    /// Returns the publication time of each notification that a correct subscriber has not received.
+    pub(super) fn pending_since(&self) -> impl Iterator<Item = SimTime> {
+        self.obligations
+            .iter()
+            .filter(|it| self.failures.is_correct(it.node))
+            .map(|it| it.since.at)
     }
 
     fn on_indication(&mut self, node: NodeId, indication: &Indication, moment: Moment) {

@@ -8,6 +8,7 @@ use kernel::property::{
     CheckResult, Measurement, Metric, Moment, Observation, Property, RunEnd, Stopwatch, Violation,
 };
 
+use super::every_subscriber_notified::EverySubscriberNotified;
 use crate::publish_subscribe::port::{Indication, PubSub};
 use crate::{MessageId, ProducerId};
 
@@ -19,6 +20,7 @@ pub struct NotificationLatency {
     /// The events that each subscriber has received from each publisher.
     received: SeenSet<(NodeId, ProducerId)>,
     notifications: u64,
+    required: EverySubscriberNotified,
 }
 
 impl NotificationLatency {
@@ -41,6 +43,7 @@ impl Property<PubSub> for NotificationLatency {
         moment: Moment,
         observation: &Observation<'_, PubSub>,
     ) -> Result<(), Violation> {
+        self.required.observe(moment, observation)?;
         match observation {
             Observation::Indicated(_, Indication::Published { id, .. }) => {
                 self.published.restart(*id, moment.at);
@@ -56,10 +59,17 @@ impl Property<PubSub> for NotificationLatency {
         Ok(())
     }
 
-    fn finish(&mut self, _: &RunEnd) -> CheckResult {
-        CheckResult::Measured(vec![
+    fn finish(&mut self, end: &RunEnd) -> CheckResult {
+        let mut measurements = vec![
             Measurement::durations("notification_latency", &self.published.durations),
             Measurement::count("notifications", self.notifications),
-        ])
+        ];
+        // In an idle system, the missing notifications never arrive.
+        let starts = self
+            .required
+            .pending_since()
+            .filter(|_| end.idle_since.is_none());
+        measurements.extend(Measurement::pending("notification_latency", starts, end));
+        CheckResult::Measured(measurements)
     }
 }

@@ -102,12 +102,14 @@ pub struct PollSettings {
 pub struct Inbox {
     processed: SeenSet<ProducerId>,
     last_entry: Option<InboxEntry>,
+    writes: u64,
 }
 
 impl Inbox {
     fn insert(&mut self, entry: InboxEntry) {
         self.processed.insert_from(entry.id.producer, entry.id.seq);
         self.last_entry = Some(entry);
+        self.writes += 1;
     }
 
     fn contains(&self, id: MessageId) -> bool {
@@ -282,7 +284,7 @@ impl<Q: AtLeast<FairLoss>> Protocol for Consumer<Q> {
                     && !(self.is_store(fx.me())
                         && self.store_mode() == Some(StoreMode::CheckThenAct))
                 {
-                    Self::report_processed(last, true, fx);
+                    self.report_processed(last, true, fx);
                 }
                 let (disk, incarnation) = (boot.disk.outbox, boot.incarnation);
                 self.run_producer(Event::Boot(Boot { disk, incarnation }), fx);
@@ -639,7 +641,7 @@ impl<Q: AtLeast<FairLoss>> Consumer<Q> {
         failure > Probability::NEVER && fx.chance("failure", failure)
     }
 
-    fn report_processed(entry: InboxEntry, is_recovered: bool, fx: &mut impl Effects<Self>) {
+    fn report_processed(&self, entry: InboxEntry, is_recovered: bool, fx: &mut impl Effects<Self>) {
         let InboxEntry {
             id,
             key,
@@ -652,6 +654,7 @@ impl<Q: AtLeast<FairLoss>> Consumer<Q> {
             attempt,
             queue_position: offset,
             is_recovered,
+            inbox_position: self.inbox.writes,
         });
     }
 

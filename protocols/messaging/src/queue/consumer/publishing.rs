@@ -51,7 +51,7 @@ impl<Q: AtLeast<FairLoss>> Consumer<Q> {
             self.inbox.insert(entry.clone());
             fx.persist(ConsumerWrite::Inbox(entry.clone()));
         }
-        Self::report_processed(entry, false, fx);
+        self.report_processed(entry, false, fx);
         self.on_committed(fx);
     }
 
@@ -77,7 +77,7 @@ impl<Q: AtLeast<FairLoss>> Consumer<Q> {
             fx.emit(effect.map(identity, identity, ConsumerTimer::Send, write));
             if let Some(entry) = entry {
                 self.inbox.insert(entry.clone());
-                Self::report_processed(entry, false, fx);
+                self.report_processed(entry, false, fx);
                 is_committed = true;
             }
         }

@@ -451,16 +451,17 @@ fn deliver(incarnation: u32, delivery_tag: u32, number: u32) -> Arrival<Message>
 }
 
 fn processed_effect(number: u32) -> Effect<TestConsumer> {
-    processed_report(number, false)
+    processed_report(number, 0, false)
 }
 
-fn processed_report(number: u32, is_recovered: bool) -> Effect<TestConsumer> {
+fn processed_report(number: u32, inbox_position: u64, is_recovered: bool) -> Effect<TestConsumer> {
     Effect::Indicate(MessageEvent::Processed {
         id: id(number),
         key: Text::from("ann"),
         attempt: 1,
         queue_position: number.into(),
         is_recovered,
+        inbox_position,
     })
 }
 
@@ -571,7 +572,7 @@ fn inbox_deduplicates_after_restart() {
     let mut disk = ConsumerStorage::default();
     disk.apply(entry);
     let mut harness = restarted(consumer(AckMode::AfterProcessing, true), disk);
-    assert_eq!(harness.effects(), [processed_report(7, true)]);
+    assert_eq!(harness.effects(), [processed_report(7, 1, true)]);
     assert_eq!(
         harness.indication(deliver(0, 1, 7)).effects(),
         [ack_effect(7)]

@@ -53,10 +53,13 @@ impl Property<Sagas> for SagaMetrics {
         Ok(())
     }
 
-    fn finish(&mut self, _: &RunEnd) -> CheckResult {
-        CheckResult::Measured(vec![Measurement::durations(
+    fn finish(&mut self, end: &RunEnd) -> CheckResult {
+        let mut measurements = vec![Measurement::durations("saga_duration", &self.durations)];
+        measurements.extend(Measurement::pending(
             "saga_duration",
-            &self.durations,
-        )])
+            self.active.values().map(|it| it.unwrap_or(end.at)),
+            end,
+        ));
+        CheckResult::Measured(measurements)
     }
 }

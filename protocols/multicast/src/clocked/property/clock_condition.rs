@@ -122,17 +122,19 @@ impl<P: Payload, T: Timestamp, G: Guarantee> Property<Clocked<P, T, G>> for Cloc
             return CheckResult::NotExercised;
         }
         let events = self.history.count();
-        let unchecked = match self.history.unchecked {
-            0 => String::new(),
-            unchecked => format!(" (and {unchecked} more, not checked)"),
-        };
+        if self.history.unchecked > 0 {
+            return CheckResult::Pending(format!(
+                "only the first {events} events can be checked, but the run has {} more",
+                self.history.unchecked
+            ));
+        }
         let falsely_ordered = match self.falsely_ordered {
             0 => String::new(),
             pairs => format!(", of which {pairs} look ordered"),
         };
         let (ordered, concurrent) = (self.ordered, self.concurrent);
         CheckResult::Held(format!(
-            "{events} events{unchecked}: {ordered} pairs in order, {concurrent} concurrent{falsely_ordered}"
+            "{events} events: {ordered} pairs in order, {concurrent} concurrent{falsely_ordered}"
         ))
     }
 }

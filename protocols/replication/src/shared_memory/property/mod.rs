@@ -95,8 +95,13 @@ impl Property<SharedMemory> for AccessLatency {
         Ok(())
     }
 
-    fn finish(&mut self, _: &RunEnd) -> CheckResult {
-        let latencies = Measurement::durations("access_latency", &self.latencies);
-        CheckResult::Measured(vec![latencies])
+    fn finish(&mut self, end: &RunEnd) -> CheckResult {
+        let mut measurements = vec![Measurement::durations("access_latency", &self.latencies)];
+        measurements.extend(Measurement::pending(
+            "access_latency",
+            self.requested_at.values().flatten().copied(),
+            end,
+        ));
+        CheckResult::Measured(measurements)
     }
 }

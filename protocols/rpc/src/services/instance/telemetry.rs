@@ -72,6 +72,11 @@ impl Instance {
     /// Reports the spans of an event, and schedules a usage report if the node is busy.
     pub(super) fn report_spans(&mut self, fx: &mut impl Effects<Self>) {
         let now = fx.monotonic();
+        self.interpreter
+            .state
+            .indications
+            .drain(..)
+            .for_each(|it| fx.indicate(it));
         let mut is_busy = self.executor.workers.busy_threads > 0;
         for span in self
             .executor

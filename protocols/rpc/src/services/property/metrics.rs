@@ -1,7 +1,9 @@
 //! The metrics of a service, an endpoint, an edge or a single node, computed from spans.
 
 use alloc::collections::BTreeMap;
+use alloc::collections::btree_map::Entry;
 use alloc::string::{String, ToString};
+use alloc::vec::Vec;
 
 use kernel::histogram::Histogram;
 use kernel::prelude::*;
@@ -12,10 +14,13 @@ use kernel::property::{
 use kernel::text::Text;
 use kernel::time::SimTime;
 
+use super::write_order::WriteOrder;
+use crate::services::CacheAccess;
 use crate::services::{
     CallSpan, CallStatus, Capacity, Indication, Operation, Reply, Request, ServerSpan,
     ServerStatus, ServiceGraph, Usage,
 };
+use crate::{CallEvent, IdempotencyKey};
 use crate::{ErrorCause, Executed};
 
 /// The metrics that accept a label.
@@ -55,7 +60,7 @@ pub const METRICS: &[Metric] = &[
     ),
     Metric::fraction(
         "stale_ratio",
-        "fraction of the reads from a database that missed a write of the primary",
+        "fraction of the reads from a database or cache that missed a write of the primary",
     ),
     Metric::durations(
         "poll_delay",
@@ -93,6 +98,20 @@ pub const METRICS: &[Metric] = &[
 
 /// The metrics that callers measure. Servers measure the others.
 pub const CALL_METRICS: &[Metric] = METRICS.split_at(9).0;
+
+/// The metrics to which an unfinished call can add a sample.
+const SAMPLED_PER_CALL: [&str; 10] = [
+    "attempts",
+    "success_ratio",
+    "call_latency",
+    "first_message_latency",
+    "pool_wait",
+    "pool_wait_ratio",
+    "hit_ratio",
+    "shed_ratio",
+    "queue_time",
+    "stale_ratio",
+];
 
 /// The part of a service graph that a label selects. `None` matches everything.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
@@ -161,8 +180,9 @@ pub struct Telemetry {
     durations: Histogram,
     /// The number of cores, threads or nodes in service, depending on the metric, and the time of the last change.
     capacity: (u64, SimTime),
-    /// The latest version of each row, by the name of its service and its key.
-    versions: BTreeMap<(Text, u64), u64>,
+    order: WriteOrder,
+    /// The start times of the unfinished calls in the scope, by caller and key. The attempts of a request share their keys.
+    pending: BTreeMap<(NodeId, IdempotencyKey), Vec<SimTime>>,
     /// The true time of each write whose version differs from it, as with a skewed clock.
     write_times: BTreeMap<u64, SimTime>,
 }
@@ -180,7 +200,8 @@ impl Telemetry {
             denominator: 0,
             durations: Histogram::new(),
             capacity: (0, SimTime::ZERO),
-            versions: BTreeMap::new(),
+            order: WriteOrder::default(),
+            pending: BTreeMap::new(),
             write_times: BTreeMap::new(),
         })
     }
@@ -236,16 +257,60 @@ impl Telemetry {
     }
 
     /// Tracks the writes of all nodes, because the primary may be outside the scope.
-    fn on_executed(&mut self, node: &Capacity, executed: &Executed<Request, Reply>) {
-        let Executed { request, reply, .. } = executed;
-        let Reply::Row(number) = *reply else { return };
-        let row = (node.service.clone(), request.key);
-        if request.operation == Operation::Write {
-            let latest = self.versions.entry(row).or_default();
-            *latest = number.max(*latest);
-        } else if self.scope.includes_request(node, &request.endpoint) {
-            let is_stale = self.versions.get(&row).is_some_and(|it| *it > number);
+    fn count_stale_reads(&mut self, now: Moment, id: NodeId, indication: &Indication) {
+        self.order.observe(now, id, indication);
+        let (endpoint, is_stale) = match indication {
+            Indication::Rpc(Either::Right(Executed {
+                request,
+                reply: Reply::Row(number),
+                ..
+            })) if request.operation != Operation::Write => (
+                &request.endpoint,
+                self.order
+                    .is_stale(request.key, self.order.version(id, *number)),
+            ),
+            Indication::Cache(event) if event.access == CacheAccess::Hit => (
+                &event.endpoint,
+                event
+                    .versions
+                    .iter()
+                    .any(|it| self.order.is_stale(event.key, *it)),
+            ),
+            _ => return,
+        };
+        if self
+            .nodes
+            .get(&id)
+            .is_some_and(|node| self.scope.includes_request(node, endpoint))
+        {
             self.add(is_stale, 1);
+        }
+    }
+
+    /// Tracks the unfinished calls. Each can add a sample at its caller and at its server.
+    fn track_calls(&mut self, now: SimTime, id: NodeId, indication: &Indication) {
+        match indication {
+            Indication::Calling(key, endpoint)
+            | Indication::Rpc(Either::Left(CallEvent::Started {
+                key,
+                request: Request { endpoint, .. },
+                ..
+            })) if self
+                .nodes
+                .get(&id)
+                .is_some_and(|node| self.scope.includes_call(node.service.as_str(), endpoint)) =>
+            {
+                self.pending.entry((id, *key)).or_default().push(now)
+            }
+            Indication::Called(span) => {
+                if let Entry::Occupied(mut starts) = self.pending.entry((id, span.key)) {
+                    starts.get_mut().remove(0);
+                    if starts.get().is_empty() {
+                        starts.remove();
+                    }
+                }
+            }
+            _ => (),
         }
     }
 
@@ -270,6 +335,9 @@ impl Telemetry {
     }
 
     fn set_capacity(&mut self, id: NodeId, node: Option<Capacity>, now: SimTime) {
+        if node.as_ref().is_none_or(|it| it.cores == 0) {
+            self.pending.retain(|(caller, _), _| *caller != id);
+        }
         self.add(0_u64, self.available(now));
         let removed = self.nodes.remove(&id).map_or(0, |old| self.units(&old));
         let added = node.as_ref().map_or(0, |node| self.units(node));
@@ -289,6 +357,14 @@ impl Property<ServiceGraph> for Telemetry {
         now: Moment,
         observation: &Observation<'_, ServiceGraph>,
     ) -> Result<(), Violation> {
+        if let Observation::Indicated(id, indication) = *observation {
+            if self.metric == "stale_ratio" {
+                self.count_stale_reads(now, id, indication);
+            }
+            if SAMPLED_PER_CALL.contains(&self.metric) {
+                self.track_calls(now.at, id, indication);
+            }
+        }
         match *observation {
             Observation::Crashed(id) => self.set_capacity(id, None, now.at),
             Observation::Indicated(id, Indication::Capacity(node)) => {
@@ -332,9 +408,6 @@ impl Property<ServiceGraph> for Telemetry {
                         let written = written.unwrap_or(SimTime::from_nanos(*number)).min(now.at);
                         self.durations.add(written, now);
                     }
-                    Indication::Rpc(Either::Right(executed)) if self.metric == "stale_ratio" => {
-                        self.on_executed(&node.clone(), executed);
-                    }
                     _ => (),
                 }
             }
@@ -361,6 +434,19 @@ impl Property<ServiceGraph> for Telemetry {
                 Measurement::ratio(name, self.numerator, denominator)
             }
         };
-        CheckResult::Measured(measurement.into_iter().collect())
+        // The other durations cover only a part of a call, so the age of the call is no lower bound.
+        let starts = self.pending.values().flatten().map(|start| {
+            if self.metric == "call_latency" {
+                *start
+            } else {
+                end.at
+            }
+        });
+        CheckResult::Measured(
+            measurement
+                .into_iter()
+                .chain(Measurement::pending(name, starts, end))
+                .collect(),
+        )
     }
 }

@@ -2,6 +2,7 @@
 
 mod metrics;
 mod session;
+mod write_order;
 
 use base::property_table::properties;
 use kernel::property::{CheckResult, Checker, Moment, Observation, Property, RunEnd, Violation};
@@ -21,9 +22,9 @@ properties! {
         "Every call that starts at a correct client eventually ends with some outcome.";
     Safety at_most_once_effect [cross_node] => OnRpc(AtMostOnceEffect::default()),
         "No `Write` step takes effect twice for one call of a client.";
-    Safety read_your_writes => Session::new(Guarantee::ReadYourWrites),
+    Safety read_your_writes [cross_node] => Session::new(Guarantee::ReadYourWrites),
         "A read returns a version at least as recent as the client's writes to that key that succeeded before the read began.";
-    Safety monotonic_reads => Session::new(Guarantee::MonotonicReads),
+    Safety monotonic_reads [cross_node] => Session::new(Guarantee::MonotonicReads),
         "A read returns a version at least as recent as the client's reads of that key that succeeded before the read began.";
 }
 

@@ -12,6 +12,8 @@ use kernel::property::{
     Violation,
 };
 
+use super::write_order::WriteOrder;
+use crate::services::CacheAccess;
 use crate::services::{Data, Indication, Reply, ServiceGraph, Version};
 use crate::{CallEvent, CallOutcome, IdempotencyKey};
 
@@ -26,6 +28,8 @@ pub(super) enum Guarantee {
 type LowerBounds = Vec<(Version, Ignored<Moment>)>;
 
 /// A checker for one session guarantee. A session ends when its client crashes.
+///
+/// A read must include the earlier accesses of its own request, and those of the calls that finished before it started.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Session {
     guarantee: Guarantee,
@@ -34,16 +38,21 @@ pub(super) struct Session {
     bounds: BTreeMap<(NodeId, u64), LowerBounds>,
     /// The key of each pending call, and its bounds when the call started.
     pending: BTreeMap<IdempotencyKey, (u64, LowerBounds)>,
+    order: WriteOrder,
+    /// The last time that a cache stored each version, by key.
+    cached: BTreeMap<(u64, Version), Ignored<Moment>>,
     checked: u64,
 }
 
 impl Session {
-    pub(super) const fn new(guarantee: Guarantee) -> Self {
+    pub(super) fn new(guarantee: Guarantee) -> Self {
         Session {
             guarantee,
             failures: FailurePattern::new(),
             bounds: BTreeMap::new(),
             pending: BTreeMap::new(),
+            order: WriteOrder::default(),
+            cached: BTreeMap::new(),
             checked: 0,
         }
     }
@@ -59,28 +68,44 @@ impl Session {
             Guarantee::ReadYourWrites => (&data.written, "written"),
             Guarantee::MonotonicReads => (&data.read, "read"),
         };
-        for read in &data.read {
-            let Some((bound, since)) = at_start.iter().find(|it| it.0.store == read.store) else {
-                continue;
-            };
+        let position = |version| self.order.position(key, version);
+        let across_calls = data.read.iter().filter_map(|read| {
+            let (bound, since) = at_start.iter().find(|it| it.0.store == read.store)?;
+            Some((*read, *bound, Some(since.0)))
+        });
+        let within_call = data
+            .program_order
+            .iter()
+            .filter(|it| it.follows_write == (self.guarantee == Guarantee::ReadYourWrites));
+        for (read, bound, since) in
+            across_calls.chain(within_call.map(|it| (it.read, it.earlier, None)))
+        {
             self.checked += 1;
-            if read.number < bound.number {
+            if position(read) < position(bound) {
                 let node = call.client.0;
-                let message = Description::about(
-                    call,
-                    format!(
-                        "node {node} read {read} for key {key} in {call}, although it had already {verb} {bound}"
-                    ),
+                let message = format!(
+                    "node {node} read {read} for key {key} in {call}, although it had already {verb} {bound}"
                 );
+                let (written, cached) = (
+                    self.order.written_at(key, bound),
+                    self.cached.get(&(key, read)),
+                );
+                let description = match cached {
+                    Some(_) => Description::about(format_args!("row {key}"), message),
+                    None => Description::about(call, message),
+                };
                 return Err(Violation {
-                    conflicts_with: Some(since.0),
-                    ..Violation::new(moment, &[call.client], message)
+                    conflicts_with: since.or(written),
+                    origin: cached.map(|it| it.0).or(written),
+                    ..Violation::new(moment, &[call.client], description)
                 });
             }
         }
         for &version in observed {
             let bounds = self.bounds.entry((call.client, key)).or_default();
-            bounds.retain(|(bound, _)| bound.store != version.store || *bound >= version);
+            bounds.retain(|(bound, _)| {
+                bound.store != version.store || position(*bound) >= position(version)
+            });
             if bounds.iter().all(|(bound, _)| bound.store != version.store) {
                 bounds.push((version, Ignored(moment)));
             }
@@ -96,7 +121,20 @@ impl Property<ServiceGraph> for Session {
         observation: &Observation<'_, ServiceGraph>,
     ) -> Result<(), Violation> {
         self.failures.observe(moment, observation);
+        if let Observation::Indicated(node, indication) = *observation {
+            self.order.observe(moment, node, indication);
+        }
         match *observation {
+            Observation::Indicated(_, Indication::Cache(event))
+                if event.access == CacheAccess::Store =>
+            {
+                self.cached.extend(
+                    event
+                        .versions
+                        .iter()
+                        .map(|it| ((event.key, *it), Ignored(moment))),
+                );
+            }
             Observation::Crashed(node) => {
                 self.bounds.retain(|(client, _), _| *client != node);
                 self.pending.retain(|call, _| call.client != node);

@@ -6,6 +6,8 @@
 
 mod step;
 
+use super::MessageScript;
+use std::cmp::Reverse;
 use std::rc::Rc;
 
 use kernel::env::ChoiceSource;
@@ -58,6 +60,7 @@ pub(super) enum PendingKind {
 pub(super) struct InterleavingState {
     interleaving: Rc<Interleaving>,
     has_started: bool,
+    has_read_clock: bool,
     next_step: usize,
     booted_nodes: usize,
     pending: Vec<PendingEvent>,
@@ -71,6 +74,7 @@ impl InterleavingState {
         Box::new(InterleavingState {
             interleaving: Rc::new(interleaving),
             has_started: false,
+            has_read_clock: false,
             next_step: 0,
             booted_nodes: 0,
             pending: Vec::new(),
@@ -226,21 +230,45 @@ impl AnyEngine<'_> {
     }
 
     /// Returns the index of the pending event that a step selects.
+    ///
+    /// A value can contain a clock reading that differs from the explorer's. Once a node has read its clock, a step without an
+    /// exact match therefore selects the most similar value of its kind. Any choice gives a legal execution.
     fn find_pending(&self, state: &InterleavingState, step: &InterleavingStep) -> Option<usize> {
-        state.pending.iter().position(|pending| {
-            let has_kind = match pending.kind {
-                PendingKind::Message { from, .. } => step.sender() == Some(from),
-                PendingKind::Timer { .. } => step.action == StepAction::Fire,
-                PendingKind::Request { .. } => step.action == StepAction::Request,
-            };
-            let value = self.cluster.value(pending.value);
-            has_kind
-                && pending.node == step.node
-                && step
-                    .digest
-                    .is_none_or(|digest| digest == short_digest(value))
+        let candidates = state.pending.iter().enumerate().filter(|(_, pending)| {
+            pending.node == step.node
+                && match pending.kind {
+                    PendingKind::Message { from, .. } => step.sender() == Some(from),
+                    PendingKind::Timer { .. } => step.action == StepAction::Fire,
+                    PendingKind::Request { .. } => step.action == StepAction::Request,
+                }
+        });
+        let values = candidates.map(|(index, pending)| (index, self.cluster.value(pending.value)));
+        let exact = values.clone().find(|(_, value)| {
+            step.digest
+                .is_none_or(|digest| digest == short_digest(*value))
                 && value.to_string() == step.text
-        })
+        });
+        if exact.is_some() || !state.has_read_clock || step.action == StepAction::Request {
+            return exact.map(|(index, _)| index);
+        }
+        let is_ordered = step
+            .sender()
+            .is_some_and(|from| from == step.node || self.net.model().default_channel.fifo);
+        let texts = values
+            .take(if is_ordered { 1 } else { usize::MAX })
+            .map(|(index, value)| (index, value.to_string()));
+        let similar =
+            texts.filter(|(_, text)| MessageScript::kind(text) == MessageScript::kind(&step.text));
+        similar
+            .min_by_key(|(_, text)| {
+                Reverse(
+                    text.chars()
+                        .zip(step.text.chars())
+                        .take_while(|(a, b)| a == b)
+                        .count(),
+                )
+            })
+            .map(|(index, _)| index)
     }
 
     /// Handles the queue entry of a step.
@@ -295,6 +323,7 @@ impl AnyEngine<'_> {
             (_, None) => unreachable!("an impossible step should have been skipped"),
         }
         self.step_inputs = None;
+        state.has_read_clock |= self.step.env.reads.wall + self.step.env.reads.monotonic > 0;
         self.drain_queue(&mut state.pending);
     }
 
