@@ -85,6 +85,10 @@ pub fn sorted_entries(dir: &Path) -> Result<Vec<PathBuf>, Error> {
 }
 
 fn collect_scenario_files(dir: &Path, scenario_files: &mut Vec<PathBuf>) -> Result<(), Error> {
+    // The scenarios in the results of a sweep are outputs, which may come from someone else.
+    if dir.join("sweep.json").exists() && dir.join("runs.jsonl").exists() {
+        return Ok(());
+    }
     for path in sorted_entries(dir)? {
         // Skip symbolic links, which can form cycles, and the resolved scenarios in run directories, which are
         // outputs.

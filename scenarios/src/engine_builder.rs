@@ -156,6 +156,9 @@ pub(crate) fn assemble_engine<'s, R: RunnableSpec>(
     if experiment.may_duplicate {
         spec.expect_duplicates();
     }
+    if let Some(at) = experiment.setup.limits.drain_from {
+        spec.drain_from(at);
+    }
     let behaviors = std::mem::take(&mut experiment.behaviors);
     let layers = move |node: NodeId| {
         let node_behaviors = behaviors.get(&node).cloned().unwrap_or_default();

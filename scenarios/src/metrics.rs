@@ -5,6 +5,7 @@ mod labels;
 mod value;
 
 use std::collections::BTreeMap;
+use std::mem::discriminant;
 
 use engine::sim::{Counters, GaugeStats, MarkCount, MetricsSnapshot, SimOutcome};
 use kernel::histogram::Histogram;
@@ -161,7 +162,8 @@ fn subtract(quantity: &mut MeasuredValue, earlier: &MeasuredValue) {
             }
             pairs.retain(|_, count| *count > 0);
         }
-        (MeasuredValue::Durations(histogram), MeasuredValue::Durations(before)) => {
+        (MeasuredValue::Durations(histogram), MeasuredValue::Durations(before))
+        | (MeasuredValue::Abandoned(histogram), MeasuredValue::Abandoned(before)) => {
             *histogram = histogram.since(before)
         }
         (
@@ -183,7 +185,12 @@ fn subtract(quantity: &mut MeasuredValue, earlier: &MeasuredValue) {
 
 /// Orders measurements so that a lookup by name finds a metric's value before its pending operations.
 fn pending_last(mut measurements: Vec<Measurement>) -> Vec<Measurement> {
-    measurements.sort_by_key(|it| matches!(it.value, MeasuredValue::Pending(_)));
+    measurements.sort_by_key(|it| {
+        matches!(
+            it.value,
+            MeasuredValue::Pending(_) | MeasuredValue::Abandoned(_)
+        )
+    });
     measurements
 }
 
@@ -277,7 +284,10 @@ impl Metrics {
         };
         for measure in &mut self.measurements {
             let mut before = earlier.measurements.iter();
-            let before = before.find(|before| before.name == measure.name);
+            let before = before.find(|before| {
+                before.name == measure.name
+                    && discriminant(&before.value) == discriminant(&measure.value)
+            });
             if let Some(before) = before.filter(|_| is_delta(measure.name)) {
                 subtract(&mut measure.value, &before.value);
             }
@@ -303,7 +313,9 @@ impl Metrics {
                 denominator,
                 ..
             } => MetricValue::ratio(*numerator, *denominator),
-            MeasuredValue::Durations(_) | MeasuredValue::Pending(_) => None,
+            MeasuredValue::Durations(_)
+            | MeasuredValue::Pending(_)
+            | MeasuredValue::Abandoned(_) => None,
         }
     }
 
@@ -390,6 +402,13 @@ impl Metrics {
         })
     }
 
+    /// Returns whether a ratio counts the unfinished operations as failures, as `delivery_ratio` does.
+    pub(crate) fn counts_unfinished(&self, metric: &str) -> bool {
+        self.measurements.iter().any(|it| {
+            it.name == metric && matches!(it.value, MeasuredValue::RatioOverCorrect { .. })
+        })
+    }
+
     /// Returns the number of unfinished operations that could change a value, and the values that result if all of them
     /// have the lowest and the highest possible outcome. Returns `None` if there are no such operations.
     pub(crate) fn pending_range(&self, expr: &MetricExpr) -> Option<(u64, [MetricValue; 2])> {
@@ -398,10 +417,16 @@ impl Metrics {
             .iter()
             .filter(|it| it.name == expr.metric)
             .map(|it| &it.value);
-        let (value, MeasuredValue::Pending(ages)) = (values.next()?, values.next()?) else {
-            return None;
-        };
-        let count = ages.count();
+        let (value, empty) = (values.next()?, Histogram::new());
+        let (mut ages, mut abandoned) = (&empty, &empty);
+        for other in values {
+            match other {
+                MeasuredValue::Pending(it) => ages = it,
+                MeasuredValue::Abandoned(it) => abandoned = it,
+                _ => (),
+            }
+        }
+        let count = Some(ages.count() + abandoned.count()).filter(|it| *it > 0)?;
         let range = match *value {
             MeasuredValue::Durations(ref finished) => {
                 let mut endless = Histogram::new();
@@ -409,15 +434,13 @@ impl Metrics {
                     at: SimTime::from_nanos(u64::MAX),
                     event: 0,
                 };
-                (0..count).for_each(|_| endless.add(SimTime::ZERO, never));
-                let with = |added| {
-                    Some(
-                        histogram_statistic(&finished.merged(added), expr.statistic?)?
-                            .as_nanos()
-                            .into(),
-                    )
+                (0..ages.count()).for_each(|_| endless.add(SimTime::ZERO, never));
+                let with = |added: &Histogram| {
+                    histogram_statistic(&finished.merged(added), expr.statistic?)
                 };
-                [with(ages)?, with(&endless)?]
+                // A client that has crashed no longer waits, so its operations do not get any older.
+                let highest = with(&endless).max(with(&endless.merged(abandoned)));
+                [with(ages)?, highest?].map(|it| it.as_nanos().into())
             }
             MeasuredValue::Ratio {
                 numerator,

@@ -73,6 +73,8 @@ fn minimized_message_count(bug: &str) -> u64 {
     };
     let (failing_scenario, failure) =
         first_failure(loader, &scenario, &families, 10_000, filter).expect(bug);
+    // The hand-minimized scenario may use other classes of fault than the first failing run.
+    let failure = Failure::new(&failure.property, failure.kind);
     shrink(loader, &failing_scenario, &failure, 10_000, &never_cancel).deliveries
 }
 

@@ -384,7 +384,12 @@ fn cited_causes_are_sufficient_and_not_redundant(max_events: u64) {
         {
             let causes = result.causes.as_ref().expect("the causes should be known");
             assert_ne!(causes.minimality, Minimality::Unknown, "{name}");
-            let kind = |run: &Run| run.assertions[index].violation.as_ref().map(|it| it.kind);
+            let kind = |run: &Run| {
+                run.assertions[index]
+                    .violation
+                    .as_ref()
+                    .map(|it| (it.kind, it.subject.clone()))
+            };
             // If possible, delete the faults from the scenario, which shares no code with the search for causes.
             let can_edit = explained.faults.len() == scenario.faults.len()
                 && causes

@@ -209,7 +209,8 @@ fn equal_payloads_hide_no_violation(max_events: u64) {
             let hidden = pairs.filter(|(before, after)| {
                 before.is_violation() && after.status == AssertionStatus::Held
             });
-            // Swapping equal messages gives the same sequence of deliveries, which satisfies any order.
+            // Swapping equal messages gives the same sequence of deliveries, which satisfies any order. Likewise,
+            // regularity is defined on values, and a stale value that equals the last one satisfies it.
             let hidden = hidden.filter(|(it, _)| {
                 !matches!(
                     &*it.subject,
@@ -218,6 +219,7 @@ fn equal_payloads_hide_no_violation(max_events: u64) {
                         | "causal_order"
                         | "total_order"
                         | "uniform_total_order"
+                        | "regularity"
                 )
             });
             failures.extend(hidden.map(|(it, _)| format!("{}: {}", scenario.name, it.text)));

@@ -85,3 +85,132 @@ fn equal_commands_have_their_own_latencies() {
     });
     assert_eq!(distinct, equal);
 }
+
+/// Asserts that all assertions of a scenario have the same status.
+#[track_caller]
+fn assert_all(status: AssertionStatus, fields: &str) {
+    for result in execute(&parse(
+        builtin_registry(),
+        &format!(r#"(name: "a", {fields})"#),
+    ))
+    .assertions
+    {
+        assert_eq!(result.status, status, "{}: {}", result.text, result.detail);
+    }
+}
+
+#[test]
+fn later_polls_do_not_dilute_a_ratio() {
+    assert_all(
+        AssertionStatus::Violated,
+        r#"services: {"db": (store: Database, on: {"w": [Io("900ms"), Fail(1.0), Write], "changes": [Changes]}), "p": (poll: (call: "db.changes", every: "10ms", each: [Cpu("1ms")]))},
+            workload: [(every: "10ms", from: "200ms", until: "990ms", do: Call("db.w"))],
+            expect: ["success_ratio(db) before 1s >= 0.95", "success_ratio(db) before 2s >= 0.95"], stop: (at: "30s", when: Never)"#,
+    );
+}
+
+#[test]
+fn later_polls_are_not_awaited() {
+    assert_all(
+        AssertionStatus::Held,
+        r#"services: {"db": (store: Database, on: {"w": [Write], "changes": [Io("95ms"), Changes]}), "p": (replicas: 3, poll: (call: "db.changes", every: "10ms", each: [Cpu("1ms")]))},
+            workload: [(every: "10ms", until: "10s", do: Call(endpoint: "db.w", key: Sequential(10000)))],
+            expect: ["success_ratio(db) == 1", "max(call_latency(db)) < 1s", "mean(call_latency(db)) < 1s"], stop: (at: "3s", when: Never)"#,
+    );
+}
+
+#[test]
+fn crash_of_a_client_does_not_erase_its_calls() {
+    assert_all(
+        AssertionStatus::Pending,
+        r#"services: {"client": (), "api": (on: {"get": [Io("1ms")]})},
+            faults: [Crash(node: "api", at: "1s"), Crash(node: "client", at: "9900ms")],
+            workload: [(every: "10ms", until: "10s", do: Call("api.get"))],
+            expect: ["success_ratio >= 0.999", "success_ratio(api) >= 0.999", "max(call_latency) < 20ms"], stop: (at: "10s", when: Never)"#,
+    );
+}
+
+#[test]
+fn unfetched_rows_count() {
+    assert_all(
+        AssertionStatus::Pending,
+        r#"services: {"db": (store: Database, on: {"w": [Write], "changes": [Changes]}), "p": (poll: (call: "db.changes", every: "100ms", each: [Cpu("1ms")]))},
+            faults: [Crash(node: "p", at: "1s")],
+            workload: [(every: "10ms", until: "10s", do: Call(endpoint: "db.w", key: Sequential(10000)))],
+            expect: ["max(poll_delay) <= 200ms"], stop: (at: "10s", when: Never)"#,
+    );
+}
+
+#[test]
+fn coalesced_read_can_be_stale() {
+    assert_all(
+        AssertionStatus::Violated,
+        r#"services: {"api": (on: {"s": [Call("db.w"), Cached(in: "c", miss: [Call("db.p"), Io("100ms")], coalesce: true)]}), "c": (store: Lru(9)), "db": (replicas: 2, store: Database(lag: "50ms"), on: {"w": [Write], "r": [Read], "p": [Read(primary: true)]})},
+            workload: [(every: "20ms", count: 4, do: Call("api.s"))],
+            expect: ["stale_ratio == 0"]"#,
+    );
+}
+
+#[test]
+fn upstream_requests_are_awaited() {
+    assert_all(
+        AssertionStatus::Violated,
+        r#"services: {"api": (on: {"a": [Call("db.ok")], "b": [Io("5s"), Call("db.bad")]}), "db": (on: {"ok": [Io("1ms")], "bad": [Fail(1.0)]})},
+            workload: [(at: "0s", do: Call("api.a")), (every: "10ms", until: "2s", do: Call("api.b"))],
+            expect: ["success_ratio(db) == 1"], stop: (at: "3s", when: Never)"#,
+    );
+}
+
+#[test]
+fn later_faults_and_requests_do_not_count() {
+    assert_all(
+        AssertionStatus::Held,
+        r#"services: {"api": (on: {"get": [Io("100ms")]})},
+            faults: [Crash(node: "api", when: AfterSends(1995))],
+            workload: [(every: "10ms", until: "30s", do: Call("api.get"))],
+            expect: ["success_ratio == 1"], stop: (at: "20s", when: Never)"#,
+    );
+    assert_all(
+        AssertionStatus::Held,
+        r#"services: {"api": (on: {"get": [Io("100ms")]}, kill: [(replica: 0, at: "5s", for: "1s")])},
+            workload: [(every: "10ms", until: "10s", do: Call("api.get"))],
+            expect: ["success_ratio before 5s == 1", "max(call_latency) before 5s < 200ms"], stop: (at: "30s", when: Never)"#,
+    );
+    assert_all(
+        AssertionStatus::Held,
+        r#"services: {"api": (on: {"get": [Io("100ms")], "bad": [Fail(1.0)]})},
+            workload: [(every: "10ms", until: "5s", do: Call("api.get")), (every: "10ms", from: "5s", until: "6s", do: Call("api.bad"))],
+            expect: ["success_ratio before 5s == 1"]"#,
+    );
+}
+
+#[test]
+fn two_shards_can_assign_the_same_version_number() {
+    assert_all(
+        AssertionStatus::Held,
+        r#"services: {"db": (shards: 1, sharding: Modulo, reshard: (at: "1s", shards: 2), store: Database, on: {"w": [Write], "r": [Read]})},
+            faults: [Skew(node: "db.0", by: "2s")],
+            workload: [(at: "100ms", do: Call(endpoint: "db.w", key: Constant(1))), (at: "200ms", do: Call(endpoint: "db.w", key: Constant(1))), (at: "2100ms", do: Call(endpoint: "db.w", key: Constant(1))), (at: "3s", do: Call(endpoint: "db.r", key: Constant(1)))],
+            expect: ["always read_your_writes", "stale_ratio == 0"]"#,
+    );
+}
+
+#[test]
+fn multicast_under_load_passes() {
+    assert_all(
+        AssertionStatus::Held,
+        r#"nodes: 3, protocol: EagerMulticast,
+            workload: [(every: "1ms", until: "3s", node: 0, do: Multicast("x"))],
+            expect: ["delivery_ratio == 1", "max(delivery_latency) < 1s"], stop: (at: "1s", when: Never)"#,
+    );
+}
+
+#[test]
+fn calls_can_take_longer_than_the_run() {
+    assert_all(
+        AssertionStatus::Held,
+        r#"services: {"api": (on: {"get": [Io("1ms")], "slow": [Io("3s")]})},
+            workload: [(every: "10ms", until: "2s", do: Call("api.get")), (every: "100ms", until: "2s", do: Call("api.slow"))],
+            expect: ["success_ratio >= 0.99"], stop: (at: "2s", when: Never)"#,
+    );
+}

@@ -11,7 +11,7 @@ use crate::files;
 /// Returns the run directory that contains `file`, resolving a symlink such as `latest`.
 pub fn containing_run_dir(root: &Path, file: &Path) -> PathBuf {
     let dir = file.parent().unwrap_or(root);
-    fs::read_link(dir).map_or_else(|_| dir.to_owned(), |target| root.join(target))
+    fs::read_link(dir).map_or_else(|_| dir.to_owned(), |target| dir.with_file_name(target))
 }
 
 /// Reads the resolved scenario of a run directory. Returns `None` if the file is missing or this build cannot parse it.

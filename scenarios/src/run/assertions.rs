@@ -77,8 +77,8 @@ pub struct AssertionResult {
     /// Set if a gauge exceeded its bound. Holds the time at which the gauge last rose above zero, and the moment of its
     /// peak.
     pub peak: Option<(SimTime, Moment)>,
-    /// The number of unfinished operations, if they leave a metric assertion undecided. Otherwise 0.
-    pub unfinished: u64,
+    /// Whether unfinished operations leave a metric assertion undecided.
+    pub awaits_operations: bool,
     /// The faults that the violation needs, if they were established.
     pub causes: Option<Causes>,
     /// The explanation of the violation: its causes, the events that led to it, and the runs without each cause.
@@ -228,11 +228,23 @@ pub(super) fn evaluate(
                             .any(|it| may_differ(value, *it, *comparison, *bound))
                         && result.status != AssertionStatus::Pending
                     {
-                        (result.status, result.unfinished) = (AssertionStatus::Pending, count);
+                        (result.status, result.awaits_operations) =
+                            (AssertionStatus::Pending, true);
                         result.detail += &format!(
                             " so far, but {} could change that",
                             pluralize(count, "unfinished operation")
                         );
+                    }
+                    // After a workload has ended, the end of the run is a deadline. Under load, the last requests had no time.
+                    if result.is_violation()
+                        && until.is_none()
+                        && outcome.in_flight > 0
+                        && metrics.counts_unfinished(&expr.metric)
+                        && super::drain::ends_under_load(scenario)
+                    {
+                        (result.status, result.awaits_operations) =
+                            (AssertionStatus::Pending, true);
+                        result.detail += " so far, but the run ended under load";
                     }
                     let is_upper_bound =
                         matches!(comparison, Comparison::Less | Comparison::AtMost);
@@ -460,7 +472,7 @@ fn empty_result(assertion: &Assertion, subject: &str) -> AssertionResult {
         slowest: None,
         peak: None,
         causes: None,
-        unfinished: 0,
+        awaits_operations: false,
         explanation: vec![],
         span: assertion.span,
     }

@@ -11,6 +11,7 @@ use engine::sim::{
     Action, ChannelModel, Fault, Loss, MessageFault, MessageFaultFilter, Setup, StopReason,
 };
 use kernel::random::Probability;
+use kernel::time::SimTime;
 
 use super::{AssertionResult, Run, plan, rerun_with};
 use crate::format::{FaultKind, Scenario};
@@ -40,8 +41,18 @@ pub enum Occurrence {
     All,
     /// One target or repetition of a fault, by its index in [`Setup::faults`].
     Injection(usize),
-    /// The n-th of equal messages, counting from 1. This identity survives the removal of unrelated losses.
-    Message(MessageFault, u64),
+    /// The first message that has one of two identities. Removing an unrelated loss can change the content of a
+    /// message or its time, but rarely both.
+    Message([(MessageKey, u64); 2]),
+}
+
+/// A class of messages, which are numbered from 1.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum MessageKey {
+    /// Equal messages on one channel.
+    Content(MessageFault),
+    /// The messages on one channel at one time. The payload is 0.
+    Time(MessageFault, SimTime),
 }
 
 /// Faults that are sufficient for a failure.
@@ -84,7 +95,7 @@ impl Target {
     pub(super) fn recurs(self, original: &Run, rerun: &Run) -> bool {
         let kind = |run| {
             let result = self.result(run).filter(|it| it.is_violation())?;
-            Some(result.violation.as_ref().map(|it| it.kind))
+            Some(result.violation.as_ref().map(|it| (it.kind, &it.subject)))
         };
         let location = |run: &Run| run.panicked.as_ref().map(|it| it.location.clone());
         kind(original) == kind(rerun) && location(original) == location(rerun)
@@ -169,15 +180,23 @@ struct CauseFilter {
 
 #[derive(Debug, Default)]
 struct FilterLog {
-    counts: BTreeMap<MessageFault, u64>,
+    counts: BTreeMap<MessageKey, u64>,
+    /// The single messages that have not occurred yet, under each of their identities.
+    awaited: BTreeMap<(MessageKey, u64), [(MessageKey, u64); 2]>,
     occurred: Vec<Cause>,
 }
 
 impl CauseFilter {
     fn new(causes: BTreeSet<Cause>) -> CauseFilter {
+        let mut log = FilterLog::default();
+        for cause in &causes {
+            if let Occurrence::Message(ids) = cause.occurrence {
+                log.awaited.extend(ids.map(|id| (id, ids)));
+            }
+        }
         CauseFilter {
             causes,
-            log: Mutex::default(),
+            log: Mutex::new(log),
         }
     }
 
@@ -187,16 +206,32 @@ impl CauseFilter {
 }
 
 impl MessageFaultFilter for CauseFilter {
-    fn occurs(&self, message: MessageFault, is_sampled: bool) -> bool {
+    fn occurs(&self, message: MessageFault, at: SimTime, is_sampled: bool) -> bool {
         let mut log = self.log();
-        let count = log.counts.entry(message).or_default();
-        *count += 1;
-        let [whole, single] =
-            [Occurrence::All, Occurrence::Message(message, *count)].map(|occurrence| Cause {
-                fault: message.fault,
-                occurrence,
-            });
-        let occurs = is_sampled && self.causes.contains(&whole) || self.causes.contains(&single);
+        let ids = [
+            MessageKey::Content(message),
+            MessageKey::Time(
+                MessageFault {
+                    payload: 0,
+                    ..message
+                },
+                at,
+            ),
+        ]
+        .map(|key| {
+            let count = log.counts.entry(key).or_default();
+            *count += 1;
+            (key, *count)
+        });
+        let awaited = ids.iter().find_map(|id| log.awaited.get(id)).copied();
+        for id in awaited.iter().flatten() {
+            log.awaited.remove(id);
+        }
+        let [whole, single] = [Occurrence::All, Occurrence::Message(ids)].map(|occurrence| Cause {
+            fault: message.fault,
+            occurrence,
+        });
+        let occurs = is_sampled && self.causes.contains(&whole) || awaited.is_some();
         log.occurred.extend(occurs.then_some(single));
         occurs
     }

@@ -5,8 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use engine::sim::{Action, Setup, StopReason, Trigger};
-use kernel::summary::pluralize;
+use engine::sim::{Interarrival, Setup, StopReason};
 use kernel::time::{SimDuration, SimTime};
 
 use super::assertions::check_drained;
@@ -18,8 +17,9 @@ use super::{AssertionResult, TimeSeries};
 use crate::format::{AssertionKind, Scenario};
 use crate::metrics::Metrics;
 
-/// The shortest time that operations get to finish. In a longer run, they get the length of the run.
-const DRAIN_MIN: SimDuration = SimDuration::from_secs(1);
+/// The times that operations get to finish, or the length of the run if that is longer. The second is tried if the first
+/// leaves the result undecided.
+const WAITS: [SimDuration; 2] = [SimDuration::from_secs(1), SimDuration::from_secs(60)];
 
 /// Updates the results that unfinished operations left undecided. `adjust` modifies the setup as in the original run.
 pub(super) fn decide(
@@ -33,24 +33,37 @@ pub(super) fn decide(
         .iter()
         .filter(|it| it.is_enabled())
         .zip(results);
-    for (assertion, result) in assertions.filter(|(_, result)| result.unfinished > 0) {
-        let AssertionKind::Metric { window, .. } = assertion.kind else {
+    for (assertion, result) in assertions.filter(|(_, result)| result.awaits_operations) {
+        let AssertionKind::Metric {
+            window, ref expr, ..
+        } = assertion.kind
+        else {
             continue;
         };
         let [from, until] = window.bounds();
         let end = until.map_or(scenario.stop.at, |it| it.min(scenario.stop.at));
-        let series = runs
-            .entry(end)
-            .or_insert_with(|| drain(scenario, end, adjust));
-        let metrics = series
-            .as_ref()
-            .map(|it| it.between(from.map(|at| SimTime::ZERO.after(at)), None));
-        if let Some(mut decided) = metrics.and_then(|it| check_drained(assertion, &it)) {
-            decided.detail += &format!(
-                ", after waiting for {}",
-                pluralize(result.unfinished, "unfinished operation")
-            );
-            *result = decided;
+        let mut max_events = scenario.stop.events;
+        let waits = WAITS.map(|it| it.max(scenario.stop.at));
+        for wait in waits {
+            let series = runs
+                .entry((end, wait))
+                .or_insert_with(|| drain(scenario, end, wait, max_events, adjust));
+            let Some(series) = series else { break };
+            let metrics = series.between(from.map(|at| SimTime::ZERO.after(at)), None);
+            // Latencies cover successful operations, so waiting until the stalled ones time out must not yield a pass.
+            let can_pass = expr.statistic.is_none() || wait == waits[0];
+            if let Some(mut decided) =
+                check_drained(assertion, &metrics).filter(|it| can_pass || it.is_violation())
+            {
+                decided.detail += ", after waiting for unfinished operations";
+                if let Some((count, _)) = metrics.pending_range(expr) {
+                    decided.detail += &format!(" (the value omits {count} that did not finish)");
+                }
+                *result = decided;
+                break;
+            }
+            // A system that is stuck can retry forever.
+            max_events = max_events.min(series.total().events.saturating_mul(4).max(100_000));
         }
     }
 }
@@ -59,6 +72,8 @@ pub(super) fn decide(
 fn drain(
     scenario: &Scenario,
     end: SimDuration,
+    wait: SimDuration,
+    max_events: u64,
     adjust: &(dyn Fn(&mut Setup) + Sync),
 ) -> Option<TimeSeries> {
     isolated(scenario, || {
@@ -69,23 +84,17 @@ fn drain(
         );
         let setup = &mut experiment.setup;
         adjust(setup);
-        // A node with a later `Join` is absent until then, so that fault must stay.
-        setup.faults.retain(|it| {
-            !matches!(it.trigger, Trigger::At(at) if at >= end)
-                || matches!(it.action, Action::Join(_))
-        });
-        setup.limits.max_time = end.saturating_add(scenario.stop.at.max(DRAIN_MIN));
-        setup.limits.max_events = scenario.stop.events;
+        setup.limits.drain_from = Some(end);
+        setup.limits.max_time = end.saturating_add(wait);
+        setup.limits.max_events = max_events;
         experiment.monitor_config.properties.clear();
-        experiment.jobs.retain(|it| it.job.at <= end);
+        experiment.jobs.retain(|it| it.job.at < end);
         for repeat in experiment
             .jobs
             .iter_mut()
             .filter_map(|it| it.job.repeat.as_mut())
         {
-            repeat.until = repeat
-                .until
-                .min(end.saturating_add(SimDuration::from_nanos(1)));
+            repeat.until = repeat.until.min(end);
         }
         let mut engine = scenario.protocol.spec.build_engine(experiment);
         let result = simulate(
@@ -106,5 +115,27 @@ fn drain(
             StopReason::Quiescent | StopReason::Time
         )
         .then(|| result.sampler.finish(scenario, metrics))
+    })
+}
+
+/// Returns whether the workload still issues requests at `stop.at`.
+pub(super) fn ends_under_load(scenario: &Scenario) -> bool {
+    let experiment = build_cluster(
+        scenario,
+        LatencyMode::Configured,
+        keys_from_seed(scenario.seed),
+    );
+    experiment.jobs.iter().any(|it| {
+        it.job.repeat.as_ref().is_some_and(|repeat| {
+            let end = match repeat.interarrival {
+                Interarrival::Period(period) => it
+                    .job
+                    .at
+                    .saturating_add(period.saturating_mul(repeat.count)),
+                _ if repeat.count == u64::MAX => repeat.until,
+                _ => it.job.at,
+            };
+            it.job.at < scenario.stop.at && scenario.stop.at <= end.min(repeat.until)
+        })
     })
 }

@@ -39,7 +39,7 @@ use crate::metrics::Metrics;
 pub use crate::engine_builder::{EncodedObservation, Keys, RecordedObservation, SharedHistory};
 pub use assertions::{AssertionResult, AssertionStatus, ExplanationStep};
 pub(crate) use causes::channels;
-pub use causes::{Cause, Causes, Minimality, Occurrence, run_with_only};
+pub use causes::{Cause, Causes, MessageKey, Minimality, Occurrence, run_with_only};
 pub use cluster::keys_from_seed;
 use cluster::{RecordingOptions, build_cluster, enable_recording};
 pub(crate) use cluster::{may_duplicate, property_assertions};

@@ -139,18 +139,30 @@ fn assertion_to_json(sources: &Sources, result: &AssertionResult) -> Value {
         .slowest
         .or(result.peak)
         .map(|(_, end)| Violation::new(end, &[], result.detail.clone()));
-    let violation = result.violation.as_ref().or(extreme.as_ref()).map(|violation| {
-        json!({
-            "message": violation.message,
-            "conflicts_with_event": violation.conflicts_with.map(|earlier| earlier.event),
-            "kind": violation.kind.0,
-            "violating_event": result.violating_event().map(|it| it.event),
-            "since_event": violation.since.event,
-            "since_ns": violation.since.at.as_nanos(),
-            "nodes": violation.nodes.iter().map(|node| node.0).collect::<Vec<_>>(),
-            "explanation": result.explanation.iter().map(|item| reason_to_json(sources, item)).collect::<Vec<_>>(),
-        })
-    });
+    let explanation = || {
+        Vec::from_iter(
+            result
+                .explanation
+                .iter()
+                .map(|item| reason_to_json(sources, item)),
+        )
+    };
+    let violation = result
+        .violation
+        .as_ref()
+        .or(extreme.as_ref())
+        .map(|violation| {
+            json!({
+                "message": violation.message,
+                "conflicts_with_event": violation.conflicts_with.map(|earlier| earlier.event),
+                "kind": violation.kind.0,
+                "violating_event": result.violating_event().map(|it| it.event),
+                "since_event": violation.since.event,
+                "since_ns": violation.since.at.as_nanos(),
+                "nodes": violation.nodes.iter().map(|node| node.0).collect::<Vec<_>>(),
+                "explanation": explanation(),
+            })
+        });
     json!({
         "expect": result.text,
         "kind": result.class,
@@ -159,6 +171,8 @@ fn assertion_to_json(sources: &Sources, result: &AssertionResult) -> Value {
         "definition": result.definition,
         "verdict": result.status.as_str(),
         "expects_violation": result.expects_violation,
+        // A failed ratio or count has an explanation, but no violating event.
+        "explanation": violation.is_none().then(explanation).filter(|it| !it.is_empty()),
         "as_expected": result.is_as_expected(),
         "detail": result.detail,
         "line": sources.line(result.span),

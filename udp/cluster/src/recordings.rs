@@ -123,6 +123,7 @@ impl RecordingFile {
         } else {
             Path::new(&header.file)
         };
+        sources.allows_bundled_programs = registry.allows_bundled_programs;
         let scenario_path = base_path.with_file_name("recorded.ron");
         let source = sources.add(
             scenario_path.display().to_string(),
@@ -131,7 +132,7 @@ impl RecordingFile {
         let read_result = read(sources, source, &Overrides::default(), registry.entries());
         read_result.scenario.ok_or_else(|| {
             let text = format!(
-                "{}: cannot load the recorded scenario (was it recorded by a different program?)",
+                "{}: cannot load the recorded scenario (was it recorded by a different program, or does it need `--allow-programs`?)",
                 self.path.display()
             );
             io::Error::new(io::ErrorKind::InvalidData, text)

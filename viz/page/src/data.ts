@@ -39,6 +39,8 @@ export interface AssertionResult {
   detail: string;
   line: number;
   violation: Violation | null;
+  /** The explanation of a failure that has no violating event. */
+  explanation?: Violation["explanation"] | null;
 }
 
 /** A property violation and its explanation. */

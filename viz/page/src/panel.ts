@@ -46,13 +46,13 @@ export function renderSummary(run: Run, explained: number, actions: Actions): vo
       el("p", { class: "facts", title: result.protocol }, `${result.protocol_brief ?? result.protocol} over ${result.links}`)),
   ];
   parts.push(el("p", { class: `verdict ${result.verdict}` }, el("b", {}, VERDICTS[result.verdict] ?? result.verdict), summary(run)));
-  if (assertion?.violation) parts.push(renderViolation(run, assertion, actions));
-  // A failed metric assertion has no explanation, so it is listed with the other assertions.
-  const others = result.properties.map((one, index) => [one, index] as const).filter(([one, index]) => index !== explained || !one.violation);
+  const isExplained = assertion !== undefined && hasExplanation(assertion);
+  if (isExplained) parts.push(renderViolation(run, assertion, actions));
+  const others = result.properties.map((one, index) => [one, index] as const).filter(([, index]) => index !== explained || !isExplained);
   const expected: HTMLElement[] = [];
   if (others.length > 0) {
     const list = el("ul", { class: "assertions" }, ...others.map(([one, index]) => renderAssertion(one, index, actions)));
-    expected.push(el("section", {}, el("h3", {}, assertion?.violation ? "Other assertions" : "Assertions"), list));
+    expected.push(el("section", {}, el("h3", {}, isExplained ? "Other assertions" : "Assertions"), list));
   }
   // Faults help explain the result, so they precede the other assertions.
   const injected = result.faults.filter((fault) => fault.id);
@@ -96,12 +96,16 @@ function summary(run: Run): string {
   return [tally, `${formatCount(Number(metrics.events ?? run.count))} events`].filter(Boolean).join("  ·  ");
 }
 
+function hasExplanation(assertion: AssertionResult): boolean {
+  return Boolean(assertion.violation ?? assertion.explanation);
+}
+
 /** Renders a violated assertion, the violation, and its step-by-step explanation. */
 function renderViolation(run: Run, assertion: AssertionResult, actions: Actions): HTMLElement {
-  const violation = assertion.violation as NonNullable<AssertionResult["violation"]>;
-  const steps = violation.explanation.map((reason) => {
+  const { violation } = assertion;
+  const steps = (violation?.explanation ?? assertion.explanation ?? []).map((reason) => {
     const event = reason.event === null ? NONE : run.indexOf(reason.event);
-    const [, time, text] = /^([\d.]+m?s)  (.*)$/s.exec(reason.text) ?? ["", "", reason.text];
+    const [, time, text] = /^ *([\d.]+m?s)  (.*)$/s.exec(reason.text) ?? ["", "", reason.text];
     // Background network behavior is rarely the root cause.
     const isFault = reason.cause !== null && !reason.cause.startsWith("network");
     const blame = [reason.cause, reason.line && `line ${reason.line}`].filter(Boolean).join(", ");
@@ -112,7 +116,7 @@ function renderViolation(run: Run, assertion: AssertionResult, actions: Actions)
   return el("section", { class: assertion.as_expected ? "violation expected" : "violation" },
     el("h2", {}, el("span", { "aria-hidden": true }, "✘ "), assertion.expect),
     ...(assertion.definition ? [el("p", { class: "definition" }, assertion.definition)] : []),
-    el("p", { class: "message" }, violation.message),
+    ...(violation ? [el("p", { class: "message" }, violation.message)] : []),
     el("p", { class: "facts" }, [assertion.detail, assertion.number, `line ${assertion.line}`, assertion.as_expected && "as expected"].filter(Boolean).join("  ·  ")),
     ...(steps.length > 0 ? [el("h3", {}, "Explanation"), el("ol", {}, ...steps)] : []));
 }
@@ -124,7 +128,7 @@ function renderAssertion(assertion: AssertionResult, index: number, actions: Act
     el("span", {}, assertion.expect, el("small", {}, assertion.detail)),
   ];
   const title = assertion.definition || undefined;
-  const line = assertion.violation ? el("button", { type: "button", title, on: { click: () => actions.explain(index) } }, ...content) : el("div", { title }, ...content);
+  const line = hasExplanation(assertion) ? el("button", { type: "button", title, on: { click: () => actions.explain(index) } }, ...content) : el("div", { title }, ...content);
   return el("li", { class: state }, line);
 }
 

@@ -94,7 +94,15 @@ fn interrupted_run_shuts_down_gracefully() {
         }
         // A process that was killed would leave a partial recording, which causes a warning.
         let replay = workspace.run(&["udp", "replay", "latest"]);
-        assert_eq!((replay.code, &*replay.stderr), (Some(0), ""), "{mode:?}");
+        assert_eq!(replay.code, Some(0), "{mode:?}");
+        assert!(
+            replay
+                .stderr
+                .lines()
+                .all(|it| it.contains("only the verdicts are verified")),
+            "{mode:?}: {}",
+            replay.stderr
+        );
     });
 }
 

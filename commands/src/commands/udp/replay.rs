@@ -169,10 +169,14 @@ pub fn replay(out: Console, registry: &Registry, args: &ReplayArgs) -> Result<Ex
     if is_partial {
         summary += "; the saved report is unverified, because the recording is incomplete";
     }
-    let difference =
-        match !is_partial && [RESULT, REPORT].iter().any(|name| path.join(name).exists()) {
-            true => saved_result_difference(&path, &evaluate(registry, &recordings)?, false),
-            false => None,
-        };
+    let difference = match !is_partial
+        && [RESULT, REPORT].iter().any(|name| path.join(name).exists())
+    {
+        true => {
+            out.note("note: of the saved results, only the verdicts are verified; the metrics, explanations and trace are not");
+            saved_result_difference(&path, &evaluate(registry, &recordings)?, false)
+        }
+        false => None,
+    };
     Ok(conclude(out, difference, &summary))
 }

@@ -43,6 +43,9 @@ const MEMO_ENTRIES_MAX: usize = 16;
 
 /// The estimated size in bytes of a memoized configuration or a stack level, excluding its state.
 const CONFIGURATION_BYTES: u64 = 384;
+/// The number of levels at the top of the stack that keep their minimal operations. The others recompute them after
+/// backtracking, so that memory does not grow with the product of length and concurrency.
+const LEVELS_CACHED: usize = 64;
 
 /// A possible state of an object. For each group of pending operations, `used` counts the operations that were applied
 /// to reach the state.
@@ -298,6 +301,9 @@ impl<'a, S: SequentialSpec> Search<'a, S> {
         let Some(level) = self.stack.last_mut() else {
             return true;
         };
+        if level.minimal.is_empty() {
+            level.minimal = Level::new(self.history, level.linearized.clone()).minimal;
+        }
         let next = level.next(self.history, self.mode, &mut self.pruned);
         let Some((configuration, next)) = next else {
             match level.deferred.pop_front() {
@@ -394,6 +400,10 @@ impl<'a, S: SequentialSpec> Search<'a, S> {
             }
             level.expand(self.history, self.mode, configuration);
             self.stack.push(level);
+            if let Some(level) = self.stack.iter_mut().nth_back(LEVELS_CACHED) {
+                level.minimal = Vec::new();
+                level.expansions.shrink_to_fit();
+            }
         } else {
             let Configuration { state, used, .. } = configuration;
             self.final_states
@@ -416,6 +426,7 @@ fn is_new(
     }
     known.retain(|more| !dominates(used, more));
     if known.len() < MEMO_ENTRIES_MAX {
+        known.reserve_exact(1);
         known.push(used.clone());
     }
     true

@@ -109,6 +109,7 @@ fn epidemic(outcome: &SimOutcome, nodes: u32) -> Epidemic {
             Some(
                 MeasuredValue::Durations(_)
                 | MeasuredValue::Pending(_)
+                | MeasuredValue::Abandoned(_)
                 | MeasuredValue::CountPerPair(_),
             )
             | None => 0.0,

@@ -62,7 +62,9 @@ impl Property<Messaging> for AcceptanceMetrics {
                 self.published.lap(id, moment);
                 self.unconfirmed.cancel(id);
             }
-            Observation::Crashed(node) => self.unconfirmed.retain(|id| id.producer.node != *node),
+            Observation::Crashed(node) => self
+                .unconfirmed
+                .abandon(moment, |id| id.producer.node == *node),
             Observation::Indicated(_, MessageEvent::Removed { id, reason, .. }) => {
                 if let (Some(published), RemovalReason::Deleted) =
                     (self.published.cancel(id), reason)
@@ -82,6 +84,10 @@ impl Property<Messaging> for AcceptanceMetrics {
         ];
         let rate = Measurement::per_second("accepted_per_second", self.accepted, end);
         measurements.extend(rate);
+        measurements.extend(Measurement::abandoned(
+            "accept_latency",
+            &self.unconfirmed.abandoned,
+        ));
         measurements.extend(Measurement::pending(
             "accept_latency",
             self.unconfirmed.starts(),

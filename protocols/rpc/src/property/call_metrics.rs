@@ -54,9 +54,10 @@ impl<S: Service> Property<Rpc<S>> for CallMetrics {
                 self.begun += 1;
                 self.pending.start(key, moment.at);
             }
-            Some(RpcObservation::Crashed(node) | RpcObservation::Untrusted(node)) => {
-                self.pending.retain(|key| key.client != node)
+            Some(RpcObservation::Crashed(node)) => {
+                self.pending.abandon(moment, |key| key.client == node)
             }
+            Some(RpcObservation::Untrusted(node)) => self.pending.retain(|key| key.client != node),
             Some(RpcObservation::Ended {
                 key,
                 outcome,
@@ -83,6 +84,7 @@ impl<S: Service> Property<Rpc<S>> for CallMetrics {
             Some(Measurement::count("calls", self.begun)),
             Measurement::ratio("attempts", self.attempts, self.ended),
             Measurement::ratio("success_ratio", self.succeeded, self.ended),
+            Measurement::abandoned("success_ratio", &self.pending.abandoned),
             Measurement::ratio("executions", self.executions, self.begun),
             Measurement::per_second("throughput", self.succeeded, end),
         ];

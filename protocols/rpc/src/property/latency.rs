@@ -43,7 +43,10 @@ impl<S: Service> Property<Rpc<S>> for Latency {
                     self.calls.cancel(&key);
                 }
             }
-            Some(RpcObservation::Crashed(node) | RpcObservation::Untrusted(node)) => {
+            Some(RpcObservation::Crashed(node)) => {
+                self.calls.abandon(moment, |key| key.client == node)
+            }
+            Some(RpcObservation::Untrusted(node)) => {
                 self.calls.retain(|key| key.client != node);
             }
             _ => (),

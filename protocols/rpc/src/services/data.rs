@@ -86,6 +86,8 @@ pub enum CacheAction {
 pub struct Version {
     /// The first node of the service that stores the row.
     pub store: NodeId,
+    /// The primary of the shard. Two shards can assign the same number.
+    pub primary: NodeId,
     /// The time of the write in nanoseconds, on the primary's wall clock. It is 0 if the row does not exist.
     pub number: u64,
 }

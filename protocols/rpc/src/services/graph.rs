@@ -21,8 +21,10 @@ use crate::worker_pool::ServerModel;
 pub(super) use builder::Builder;
 
 /// A valid service graph.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Graph {
+    /// The end of the workload, in a rerun that lets unfinished operations finish.
+    pub drain_from: Option<SimDuration>,
     /// The services in the order of their nodes. At least one is a client.
     pub services: Vec<ServiceInfo>,
     pub endpoints: Vec<Endpoint>,
@@ -30,7 +32,7 @@ pub(super) struct Graph {
 }
 
 /// A service with its nodes and its outgoing edges.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct ServiceInfo {
     pub name: Text,
     pub settings: ServiceSettings,
@@ -47,7 +49,7 @@ pub(super) struct ServiceInfo {
 }
 
 /// An endpoint of a service.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Endpoint {
     /// The full name, as in `db.read`.
     pub name: Text,
@@ -166,6 +168,11 @@ impl ServiceInfo {
             Some(Store::Lru { entries }) => Some(entries),
             _ => None,
         }
+    }
+
+    /// Returns the node that executes the writes of a node's shard.
+    pub(super) fn primary(&self, node: NodeId) -> NodeId {
+        self.replica_group(node).map_or(node, |it| NodeId(it.start))
     }
 
     /// Returns the nodes of a node's shard, if the service is a database with read replicas.

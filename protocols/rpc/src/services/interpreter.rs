@@ -9,7 +9,7 @@ use kernel::prelude::*;
 use super::cache::Cache;
 use super::graph::{Graph, SharedGraph};
 use super::program::{CacheEntry, Command, Instruction, Op};
-use super::{CacheEvent, Indication};
+use super::{CacheAccess, CacheEvent, Indication};
 use crate::CallResult;
 use crate::ErrorCause;
 use crate::IdempotencyKey;
@@ -117,11 +117,11 @@ impl Handler for Interpreter {
             job: &mut job,
         };
         if run.task.is_started || result.is_some() {
-            run.finish_instruction(result);
+            run.finish_instruction(fx.me(), result);
         }
         loop {
             if run.job.is_dropped && !run.instruction().op.is_cleanup() {
-                run.finish_instruction(Some(CallResult::Unknown));
+                run.finish_instruction(fx.me(), Some(CallResult::Unknown));
                 continue;
             }
             if let Some(time) = run.serialization_time() {
@@ -323,12 +323,12 @@ impl<'a> Run<'a, '_> {
                 return Some(Action::Return(CallResult::Success(reply)));
             }
         }
-        self.finish_instruction(result);
+        self.finish_instruction(fx.me(), result);
         None
     }
 
     /// Handles the result of the current instruction, and selects the next one.
-    fn finish_instruction(&mut self, result: Option<CallResult<Reply>>) {
+    fn finish_instruction(&mut self, me: NodeId, result: Option<CallResult<Reply>>) {
         let (program, Instruction { op, on_error, .. }) =
             (&self.graph.programs[self.task.program], self.instruction());
         let (task, store) = (
@@ -350,10 +350,19 @@ impl<'a> Run<'a, '_> {
         match (result, op) {
             (None | Some(CallResult::Success(Reply::Miss)), _) => (),
             (Some(CallResult::Success(Reply::Row(number))), op) => {
+                let primary = self.graph.services[self.service].primary(me);
                 let mut access = Data::default();
                 match op {
-                    Op::Execute(Operation::Write) => access.written.push(Version { store, number }),
-                    _ => access.read.push(Version { store, number }),
+                    Op::Execute(Operation::Write) => access.written.push(Version {
+                        store,
+                        primary,
+                        number,
+                    }),
+                    _ => access.read.push(Version {
+                        store,
+                        primary,
+                        number,
+                    }),
                 }
                 task.data.append(access);
             }
@@ -372,6 +381,14 @@ impl<'a> Run<'a, '_> {
             (Some(CallResult::Success(Reply::Changes(_))), _) => (),
             (Some(CallResult::Success(Reply::Data(data))), op) => {
                 let size = data.size;
+                if matches!(op, Op::Coalesce(_)) && !data.read.is_empty() {
+                    self.state.indications.push(Indication::Cache(CacheEvent {
+                        endpoint: self.job.request.endpoint.clone(),
+                        key: self.job.request.key,
+                        access: CacheAccess::Hit,
+                        versions: data.read.clone(),
+                    }));
+                }
                 match op {
                     // A stored result repeats the accesses of an earlier attempt.
                     Op::Cache { entry, .. } if entry.is_per_call => task.data.merge(data),

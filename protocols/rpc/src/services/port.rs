@@ -108,4 +108,7 @@ pub enum Indication {
     Calling(IdempotencyKey, Text),
     /// A cache returned, stored or removed a row.
     Cache(CacheEvent),
+    /// A poll started in a rerun whose workload ends at this time. The metrics omit the polls after that time.
+    #[display("poll {_0} started")]
+    Polling(IdempotencyKey, SimDuration),
 }

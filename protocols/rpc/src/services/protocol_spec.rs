@@ -1,6 +1,7 @@
 //! `Services` as a protocol in scenarios.
 
 use alloc::boxed::Box;
+use alloc::format;
 use alloc::sync::Arc;
 
 use base::link::IdentityLink;
@@ -98,6 +99,7 @@ impl ProtocolSpec for ServicesSettings {
         }),
         fault_model: FaultModel::CrashRecovery,
         not_guaranteed: &["at_most_once_effect", "read_your_writes", "monotonic_reads"],
+        warning_marks: &["process_stopped"],
         gauges: RetryRpcSettings::INFO.gauges,
         template: Template {
             parameters: r#"services: {"hello": (on: {"get": [Cpu("1ms")]})}"#,
@@ -132,8 +134,28 @@ impl ProtocolSpec for ServicesSettings {
         self.links_duplicate = true;
     }
 
+    fn drain_from(&mut self, at: SimDuration) {
+        let graph = Arc::make_mut(&mut self.graph.0);
+        graph.drain_from = Some(at);
+        for service in &mut graph.services {
+            service.settings.kill.retain(|it| it.at < at);
+            service.settings.upgrade.take_if(|it| it.at >= at);
+        }
+    }
+
     fn instrumentation(&self) -> Instrumentation {
+        let faults = self.graph.services.iter().flat_map(|it| {
+            let fields = [
+                (!it.settings.kill.is_empty()).then_some("kill"),
+                it.settings.upgrade.as_ref().map(|_| "upgrade"),
+            ];
+            fields
+                .into_iter()
+                .flatten()
+                .map(|field| format!("services.{}.{field}", it.name.as_str()))
+        });
         Instrumentation {
+            fault_settings: faults.collect(),
             labels: Some(Box::new(self.graph.clone())),
             ..Instrumentation::default()
         }

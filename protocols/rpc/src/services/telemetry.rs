@@ -110,7 +110,7 @@ pub struct CacheEvent {
 /// The kind of a [`CacheEvent`].
 #[payload(Copy)]
 pub enum CacheAccess {
-    /// A lookup found the entry.
+    /// A lookup found the entry, or shared the result of a concurrent miss.
     #[display("returned")]
     Hit,
     /// The entry was created or replaced.
@@ -170,6 +170,10 @@ pub struct Capacity {
     pub cores: u32,
     /// The maximum number of threads, or 0 for an event loop.
     pub threads: u32,
+    /// The node that executes the writes of this node's shard.
+    pub primary: NodeId,
+    /// Whether the process has stopped. A node that leaves service can first finish its requests.
+    pub is_down: bool,
 }
 
 impl fmt::Display for Capacity {

@@ -41,12 +41,26 @@ fn finished(indication: &Indication) -> Option<(IdempotencyKey, Data)> {
 }
 
 /// Returns whether every call begins once, at its client, and ends at most once, in the same incarnation. Subcall 0
-/// identifies the call of a client, so no operation on a table may have it.
+/// identifies the call of a client, so no operation on a table may have it. No response precedes a write that it contains.
 pub fn is_well_formed(h: &History) -> bool {
     let events = h.all_indications::<Indication>();
     let (begins, ends) = (select(&events, started), select(&events, finished));
     let begin = |key| first_point(&begins, |begin| begin.value.0 == key);
-    begins.iter().all(|b| {
+    let is_written_later = |version: &Version, end: usize| {
+        let write = first_point(
+            &events,
+            |e| matches!(&e.value, Indication::Rpc(Either::Right(x)) if x.request.operation == Operation::Write && x.reply == Reply::Row(version.number)),
+        );
+        write.is_some_and(|write| write.index > end)
+    };
+    ends.iter().all(|e| {
+        !e.value
+            .1
+            .read
+            .iter()
+            .chain(&e.value.1.written)
+            .any(|it| is_written_later(it, e.index))
+    }) && begins.iter().all(|b| {
         let (key, _) = b.value;
         key.client == b.node && key.subcall == 0 && begin(key) == Some(b.point)
     }) && ends.iter().all(|e| {
@@ -82,17 +96,18 @@ pub fn check(h: &History, info: &PropertyInfo) -> Option<Verdict> {
                 .iter()
                 .rev()
                 .filter(|e| e.node == write.node);
-            let index = earlier.find_map(|e| match &e.value {
-                Indication::Capacity(it) => Some(it.index),
+            let identity = earlier.find_map(|e| match &e.value {
+                Indication::Capacity(it) => Some((it.index, it.primary)),
                 _ => None,
             });
-            write.node.0.saturating_sub(index.unwrap_or(0))
+            let (index, primary) = identity.unwrap_or((0, write.node));
+            (write.node.0.saturating_sub(index), primary)
         };
         let is_write = |e: &&Event<Indication>| matches!(&e.value, Indication::Rpc(Either::Right(x)) if x.request.operation == Operation::Write && x.request.key == row && x.reply == Reply::Row(version.number));
         events_before(&all_events, before)
             .iter()
             .filter(is_write)
-            .find(|e| store(e) == version.store.0)
+            .find(|e| store(e) == (version.store.0, version.primary))
             .map(|e| e.index)
     };
     let is_as_recent = |call: &Call, read: &Version, required: &Version| {

@@ -192,9 +192,9 @@ fn deviation(trace: &Trace, event: &TraceEvent) -> String {
         .chain((sent.len() > MESSAGES_MAX).then(|| "and more".to_owned()))
         .collect();
     match listed.is_empty() {
-        true => format!("node {node} deviated from the protocol and sent nothing"),
+        true => format!("node {node} deviated from the protocol; in that step, it sent nothing"),
         false => format!(
-            "node {node} deviated from the protocol and sent {}",
+            "node {node} deviated from the protocol; in that step, it sent {}",
             listed.join(", ")
         ),
     }

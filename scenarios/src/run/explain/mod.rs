@@ -25,7 +25,7 @@ use super::{
     AssertionStatus, ExplanationStep, FaultReport, RECORDED_FULL_MAX, RECORDED_MAX, Run,
     RunDivergence, Verdict, format_instant, plan, rerun_and_evaluate,
 };
-use crate::format::Scenario;
+use crate::format::{Scenario, Timing};
 use comparison::{Comparison, content};
 use selection::{Focus, Selection, ends, is_implied};
 
@@ -146,12 +146,12 @@ impl Explainer<'_> {
             let has_same_events = self.link_to_original(&trace, &mut events)?;
             if !has_same_events || self.symptom(&reduced) != self.symptom(self.original) {
                 let faults = if causes.list.is_empty() {
-                    "faults"
+                    "without faults"
                 } else {
-                    "the other faults"
+                    "with only these causes"
                 };
                 steps.push(ExplanationStep::note(format!(
-                    "these steps are from a rerun without {faults}, in which {}",
+                    "these steps are from a rerun {faults}, in which {}",
                     self.symptom(&reduced)
                 )));
             }
@@ -276,6 +276,18 @@ impl Explainer<'_> {
                     .caused_by(Some(fault)),
             );
         }
+        let mut kept = self
+            .scenario
+            .protocol
+            .instrumentation
+            .fault_settings
+            .clone();
+        if matches!(self.scenario.timing, Timing::Scripted { .. }) {
+            kept.push("timing".to_owned());
+        }
+        steps.extend(kept.iter().map(|path| {
+            ExplanationStep::note(format!("possible cause: `{path}`, which no rerun removes"))
+        }));
         let note = match causes.minimality {
             Minimality::Minimal if steps.is_empty() => "the failure needs no fault",
             Minimality::Minimal => return steps,
@@ -290,7 +302,7 @@ impl Explainer<'_> {
         steps
     }
 
-    /// Returns the removal of each cause. Without causes, returns the removal of the variation in latency.
+    /// Returns the removal of each cause. Without causes, returns the removal of bandwidth limits and of the variation in latency.
     fn counterfactuals<'c>(&self, causes: &'c Causes) -> Vec<Counterfactual<'c>> {
         let scenario = self.scenario;
         let is_scripted =
@@ -310,15 +322,40 @@ impl Explainer<'_> {
                 setup.network.distances = Distances::None;
                 for channel in causes::channels(setup) {
                     channel.latency = plan::sampler(&Delay::Fixed(latency));
-                    (channel.bandwidth, channel.recorded) = (None, None);
+                    channel.recorded = None;
                 }
             };
-            return vec![(
-                format!("if every message takes {}", latency.rounded()),
-                Box::new(equalize),
-            )];
+            let unthrottle = |setup: &mut Setup| {
+                keep_only(setup, &[]);
+                causes::channels(setup).for_each(|it| it.bandwidth = None);
+            };
+            return vec![
+                (
+                    "if no message has to wait for bandwidth".to_owned(),
+                    Box::new(unthrottle),
+                ),
+                (
+                    format!("if every message takes {}", latency.rounded()),
+                    Box::new(equalize),
+                ),
+            ];
         }
         let mut seen = BTreeSet::new();
+        // The removed faults may be enough to cause the failure in another way.
+        let has_others = self.original.faults.iter().any(|fault| {
+            fault.fired > 0
+                && !fault.is_schedule
+                && !causes.list.contains(&Cause {
+                    fault: fault.number,
+                    occurrence: Occurrence::All,
+                })
+                && (fault.fired > 1 || causes.list.iter().all(|it| it.fault != fault.number))
+        });
+        let others = if has_others {
+            " and all unlisted faults"
+        } else {
+            ""
+        };
         let tested = causes
             .list
             .iter()
@@ -336,7 +373,7 @@ impl Explainer<'_> {
                 ""
             };
             Some((
-                format!("without {part}{}", self.fault(cause.fault)?.id),
+                format!("without {part}{}{others}", self.fault(cause.fault)?.id),
                 Box::new(move |setup| keep_only(setup, &rest)),
             ))
         };

@@ -16,6 +16,8 @@ use crate::run::causes::Target;
 
 /// The number of steps up to which an explanation is filled with the history of the involved nodes.
 const STEPS_TARGET: usize = 20;
+/// The number of steps of the affected operation that make a partial history unnecessary.
+const OPERATION_STEPS: usize = 7;
 
 /// The events and nodes that a failure refers to. An event number of 0 stands for no event.
 #[derive(Default)]
@@ -234,7 +236,20 @@ impl<'a> Selection<'a> {
             .filter(|node| **node != anchor.node)
             .take(2);
         let others = others.filter_map(|node| indications.clone().rfind(|it| it.node == *node));
-        others.chain(equal).map(|it| it.id).collect()
+        // An invariant over states names no operations, but another node has often made the same decision.
+        let decisions: Vec<Kind> = self
+            .past
+            .iter()
+            .rev()
+            .take_while(|it| it.at == anchor.at)
+            .filter(|it| it.node == anchor.node && matches!(it.kind, Kind::Mark(_)))
+            .map(|it| it.kind)
+            .collect();
+        let rival = self
+            .past
+            .iter()
+            .rfind(|it| it.node != anchor.node && decisions.contains(&it.kind));
+        others.chain(equal).chain(rival).map(|it| it.id).collect()
     }
 
     /// Adds the messages that were in flight to the violating node, although they had been sent before its last input.
@@ -362,6 +377,16 @@ impl<'a> Selection<'a> {
         let room = STEPS_TARGET.saturating_sub(self.events.len());
         if history.len() <= room {
             return self.add(history);
+        }
+        // If the trace follows the affected operation, the last steps of a busy node concern unrelated ones.
+        if !focus.is_liveness()
+            && self
+                .selected()
+                .filter(|it| focus.is_mentioned(trace, it))
+                .count()
+                >= OPERATION_STEPS
+        {
+            return;
         }
         let local = self.past.iter().filter(is_affected).filter(is_new);
         if focus.is_liveness() {

@@ -43,6 +43,7 @@ pub(super) fn setup(scenario: &Scenario, faults: Vec<sim::Fault>, latency: Laten
             stop_when_quiescent: stop.when == StopWhen::Quiescent,
             max_events: stop.events,
             max_memory: stop.memory,
+            drain_from: None,
         },
         timers_first: faults::timers_first_nodes(scenario),
         expiries: match &scenario.timing {

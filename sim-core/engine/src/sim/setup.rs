@@ -71,6 +71,8 @@ pub struct Limits {
     /// and the overlay. It is the same on every machine and differs from the memory that is actually allocated. In
     /// real-time mode, node and checker state is not counted.
     pub max_memory: u64,
+    /// The time from which no fault begins, so that unfinished operations can finish. Nodes still join.
+    pub drain_from: Option<SimDuration>,
 }
 
 impl Default for Limits {
@@ -80,6 +82,7 @@ impl Default for Limits {
             stop_when_quiescent: true,
             max_events: 10_000_000,
             max_memory: 4 << 30,
+            drain_from: None,
         }
     }
 }

@@ -183,6 +183,8 @@ pub enum MeasuredValue {
     Durations(Histogram),
     /// The ages of the unfinished operations. See [`Measurement::pending`].
     Pending(Histogram),
+    /// The ages at which operations were abandoned. See [`Measurement::abandoned`].
+    Abandoned(Histogram),
 }
 
 impl Measurement {
@@ -220,6 +222,15 @@ impl Measurement {
         (ages.count() > 0).then_some(Measurement {
             name,
             value: MeasuredValue::Pending(ages),
+        })
+    }
+
+    /// Like [`Measurement::pending`], for the operations whose client crashed, given their ages at that time.
+    #[must_use]
+    pub fn abandoned(name: &'static str, ages: &Histogram) -> Option<Measurement> {
+        (ages.count() > 0).then(|| Measurement {
+            name,
+            value: MeasuredValue::Abandoned(ages.clone()),
         })
     }
 

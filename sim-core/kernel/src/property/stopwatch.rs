@@ -13,6 +13,8 @@ pub struct Stopwatch<K> {
     started: BTreeMap<K, Ignored<SimTime>>,
     /// The samples recorded so far.
     pub durations: Histogram,
+    /// The ages at which keys were abandoned.
+    pub abandoned: Histogram,
 }
 
 impl<K> Default for Stopwatch<K> {
@@ -20,6 +22,7 @@ impl<K> Default for Stopwatch<K> {
         Stopwatch {
             started: BTreeMap::new(),
             durations: Histogram::new(),
+            abandoned: Histogram::new(),
         }
     }
 }
@@ -60,18 +63,27 @@ impl<K: Ord> Stopwatch<K> {
         self.started.retain(|key, _| keep(key));
     }
 
+    /// Stops timing the selected keys, because their client has crashed.
+    pub fn abandon(&mut self, moment: Moment, is_selected: impl Fn(&K) -> bool) {
+        for (_, since) in self.started.iter().filter(|(key, _)| is_selected(key)) {
+            self.abandoned.add(since.0, moment);
+        }
+        self.retain(|key| !is_selected(key));
+    }
+
     /// Returns the start times of the keys that are being timed.
     pub fn starts(&self) -> impl Iterator<Item = SimTime> {
         self.started.values().map(|since| since.0)
     }
 
-    /// Returns the samples and the [pending](Measurement::pending) keys as the metric `name`.
+    /// Returns the samples and the [pending](Measurement::pending) and abandoned keys as the metric `name`.
     #[must_use]
     pub fn measurements(&self, name: &'static str, end: &RunEnd) -> Vec<Measurement> {
         let pending = Measurement::pending(name, self.starts(), end);
         [Measurement::durations(name, &self.durations)]
             .into_iter()
             .chain(pending)
+            .chain(Measurement::abandoned(name, &self.abandoned))
             .collect()
     }
 

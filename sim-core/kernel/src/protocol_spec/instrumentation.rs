@@ -12,6 +12,8 @@ pub struct Instrumentation {
     pub coordinator: Option<NodeId>,
     /// The labels of the metrics, if the port has labeled metrics.
     pub labels: Option<Box<dyn MetricLabels>>,
+    /// The paths of the settings that inject faults. Explanations name them as possible causes.
+    pub fault_settings: Vec<String>,
 }
 
 /// The parts of a system that can be measured separately.

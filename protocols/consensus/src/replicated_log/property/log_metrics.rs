@@ -23,6 +23,7 @@ pub struct LogMetrics<C> {
     last_term: u64,
     /// The node and time of each uncommitted submission, oldest first. The node is `None` if it has crashed since.
     submitted: BTreeMap<C, VecDeque<(Option<NodeId>, SimTime)>>,
+    abandoned: Histogram,
     /// The highest committed index. An entry is identified by its index, because commands can be equal.
     commit_index: u64,
     commits: Histogram,
@@ -53,6 +54,7 @@ impl<C> LogMetrics<C> {
     #[must_use]
     pub fn new() -> Self {
         LogMetrics {
+            abandoned: Histogram::new(),
             leader: None,
             leaderless_since: Some(SimTime::ZERO),
             elections: Histogram::default(),
@@ -84,8 +86,10 @@ impl<C: Payload> Property<ReplicatedLog<C>> for LogMetrics<C> {
                 if self.leader == Some(*node) {
                     self.leaderless_since.get_or_insert(moment.at);
                 }
-                for (submitter, _) in self.submitted.values_mut().flatten() {
-                    submitter.take_if(|it| it == node);
+                for (submitter, since) in self.submitted.values_mut().flatten() {
+                    if submitter.take_if(|it| it == node).is_some() {
+                        self.abandoned.add(*since, moment);
+                    }
                 }
             }
             Observation::Requested(node, LogRequest::Append(command)) => self
@@ -122,6 +126,7 @@ impl<C: Payload> Property<ReplicatedLog<C>> for LogMetrics<C> {
             .values()
             .flatten()
             .filter_map(|(node, at)| node.map(|_| *at));
+        measurements.extend(Measurement::abandoned("commit_latency", &self.abandoned));
         measurements.extend(Measurement::pending("commit_latency", uncommitted, end));
         measurements.extend(Measurement::pending(
             "election_time",

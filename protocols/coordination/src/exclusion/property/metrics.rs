@@ -60,7 +60,7 @@ impl Property<Exclusion> for ExclusionMetrics {
                 self.last_exit = (!self.waiting.is_idle()).then_some(moment.at);
             }
             Observation::Crashed(node) => {
-                self.waiting.cancel(&node);
+                self.waiting.abandon(moment, |it| *it == node);
                 self.inside.take_if(|inside| *inside == node);
                 if self.waiting.is_idle() {
                     self.last_exit = None;

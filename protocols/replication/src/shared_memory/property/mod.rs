@@ -58,6 +58,7 @@ fn access_termination() -> impl Checker<SharedMemory> {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct AccessLatency {
     requested_at: BTreeMap<NodeId, VecDeque<SimTime>>,
+    abandoned: Histogram,
     latencies: Histogram,
 }
 
@@ -88,7 +89,9 @@ impl Property<SharedMemory> for AccessLatency {
                 }
             }
             Observation::Crashed(node) => {
-                self.requested_at.remove(&node);
+                for since in self.requested_at.remove(&node).into_iter().flatten() {
+                    self.abandoned.add(since, moment);
+                }
             }
             _ => (),
         }
@@ -97,6 +100,7 @@ impl Property<SharedMemory> for AccessLatency {
 
     fn finish(&mut self, end: &RunEnd) -> CheckResult {
         let mut measurements = vec![Measurement::durations("access_latency", &self.latencies)];
+        measurements.extend(Measurement::abandoned("access_latency", &self.abandoned));
         measurements.extend(Measurement::pending(
             "access_latency",
             self.requested_at.values().flatten().copied(),

@@ -389,6 +389,7 @@ impl<'r> Builder<'r> {
             services,
             endpoints,
             programs,
+            ..
         } = &self.graph;
         for poll in services.iter().filter_map(|it| it.settings.poll.as_ref()) {
             let Some(endpoint) = self

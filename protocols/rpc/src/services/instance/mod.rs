@@ -449,7 +449,10 @@ impl Instance {
         if let (Some((fetch, _)), Some(poll)) = (service.poll, &service.settings.poll) {
             fx.arm(Timer::Poll, poll.every);
             if !core::mem::replace(&mut self.interpreter.state.is_polling, true) {
-                self.submit(fetch, 0, fx);
+                let key = self.submit(fetch, 0, fx);
+                if let Some(end) = self.interpreter.graph.drain_from {
+                    fx.indicate(Indication::Polling(key, end));
+                }
             }
         }
     }
@@ -466,7 +469,7 @@ impl Instance {
     }
 
     /// Starts a job that has no caller.
-    fn submit(&mut self, program: usize, key: u64, fx: &mut impl Effects<Self>) {
+    fn submit(&mut self, program: usize, key: u64, fx: &mut impl Effects<Self>) -> IdempotencyKey {
         self.polled_jobs = self.polled_jobs.wrapping_add(1);
         let call = IdempotencyKey {
             client: fx.me(),
@@ -482,6 +485,7 @@ impl Instance {
         };
         self.executor
             .submit(Task::new(program, 0), call, request, fx.monotonic());
+        call
     }
 
     /// Handles a timer of the autoscaler, and announces the replicas that are ready.

@@ -128,6 +128,7 @@ impl Instance {
     /// Reports the identity of the node, and its resources if it is in service.
     pub(super) fn report_capacity(&self, fx: &mut impl Effects<Self>) {
         let (service, index) = (self.service(), self.index(fx.me()));
+        let primary = service.primary(fx.me());
         let is_serving = self.is_needed(index) && !self.lifecycle.is_down && !service.is_client();
         fx.indicate(Indication::Capacity(Capacity {
             service: service.name.clone(),
@@ -138,6 +139,8 @@ impl Instance {
                 0
             },
             threads: service.model.threads.unwrap_or(0),
+            primary,
+            is_down: self.lifecycle.is_down,
         }));
     }
 }

@@ -1,6 +1,7 @@
 //! The metrics of a service, an endpoint, an edge or a single node, computed from spans.
 
 use alloc::collections::BTreeMap;
+use alloc::collections::BTreeSet;
 use alloc::collections::btree_map::Entry;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
@@ -14,6 +15,7 @@ use kernel::property::{
 use kernel::text::Text;
 use kernel::time::SimTime;
 
+use super::poll_delay::PollDelay;
 use super::write_order::WriteOrder;
 use crate::services::CacheAccess;
 use crate::services::{
@@ -183,8 +185,12 @@ pub struct Telemetry {
     order: WriteOrder,
     /// The start times of the unfinished calls in the scope, by caller and key. The attempts of a request share their keys.
     pending: BTreeMap<(NodeId, IdempotencyKey), Vec<SimTime>>,
-    /// The true time of each write whose version differs from it, as with a skewed clock.
-    write_times: BTreeMap<u64, SimTime>,
+    /// The unfinished calls of clients outside the scope, which may yet lead to a call inside it.
+    upstream: BTreeSet<IdempotencyKey>,
+    abandoned: Histogram,
+    /// The polls that started after the workload had ended.
+    late_polls: BTreeSet<IdempotencyKey>,
+    poll_delay: PollDelay,
 }
 
 impl Telemetry {
@@ -202,7 +208,10 @@ impl Telemetry {
             capacity: (0, SimTime::ZERO),
             order: WriteOrder::default(),
             pending: BTreeMap::new(),
-            write_times: BTreeMap::new(),
+            upstream: BTreeSet::new(),
+            abandoned: Histogram::new(),
+            late_polls: BTreeSet::new(),
+            poll_delay: PollDelay::default(),
         })
     }
 
@@ -302,6 +311,12 @@ impl Telemetry {
             {
                 self.pending.entry((id, *key)).or_default().push(now)
             }
+            Indication::Rpc(Either::Left(CallEvent::Started { key, .. })) => {
+                _ = self.upstream.insert(*key)
+            }
+            Indication::Rpc(Either::Left(CallEvent::Finished { key, .. })) => {
+                _ = self.upstream.remove(key)
+            }
             Indication::Called(span) => {
                 if let Entry::Occupied(mut starts) = self.pending.entry((id, span.key)) {
                     starts.get_mut().remove(0);
@@ -334,8 +349,14 @@ impl Telemetry {
         units.saturating_mul(intervals.saturating_mul(micros(Usage::INTERVAL)))
     }
 
-    fn set_capacity(&mut self, id: NodeId, node: Option<Capacity>, now: SimTime) {
-        if node.as_ref().is_none_or(|it| it.cores == 0) {
+    fn set_capacity(&mut self, id: NodeId, node: Option<Capacity>, moment: Moment) {
+        let now = moment.at;
+        if node.as_ref().is_none_or(|it| it.is_down) {
+            let calls = self.pending.iter().filter(|((caller, _), _)| *caller == id);
+            for start in calls.flat_map(|(_, starts)| starts) {
+                self.abandoned.add(*start, moment);
+            }
+            self.upstream.retain(|key| key.client != id);
             self.pending.retain(|(caller, _), _| *caller != id);
         }
         self.add(0_u64, self.available(now));
@@ -358,6 +379,21 @@ impl Property<ServiceGraph> for Telemetry {
         observation: &Observation<'_, ServiceGraph>,
     ) -> Result<(), Violation> {
         if let Observation::Indicated(id, indication) = *observation {
+            match indication {
+                Indication::Polling(key, end) if now.at >= SimTime::ZERO.after(*end) => {
+                    _ = self.late_polls.insert(*key)
+                }
+                Indication::Calling(key, _)
+                | Indication::Called(CallSpan { key, .. })
+                | Indication::Served(ServerSpan { key, .. })
+                    if self
+                        .late_polls
+                        .contains(&IdempotencyKey { subcall: 0, ..*key }) =>
+                {
+                    return Ok(());
+                }
+                _ => (),
+            }
             if self.metric == "stale_ratio" {
                 self.count_stale_reads(now, id, indication);
             }
@@ -366,9 +402,9 @@ impl Property<ServiceGraph> for Telemetry {
             }
         }
         match *observation {
-            Observation::Crashed(id) => self.set_capacity(id, None, now.at),
+            Observation::Crashed(id) => self.set_capacity(id, None, now),
             Observation::Indicated(id, Indication::Capacity(node)) => {
-                self.set_capacity(id, Some(node.clone()), now.at);
+                self.set_capacity(id, Some(node.clone()), now);
             }
             Observation::Indicated(id, indication) => {
                 let (Some(node), scope) = (self.nodes.get(&id), &self.scope) else {
@@ -391,22 +427,13 @@ impl Property<ServiceGraph> for Telemetry {
                         "peak_memory_bytes" => self.numerator = self.numerator.max(peak.memory),
                         _ => (),
                     },
-                    Indication::Rpc(Either::Right(Executed {
-                        request,
-                        reply: Reply::Row(number),
-                        ..
-                    })) if self.metric == "poll_delay"
-                        && request.operation == Operation::Write
-                        && *number != now.at.as_nanos() =>
-                    {
-                        self.write_times.insert(*number, now.at);
+                    Indication::Rpc(Either::Right(executed)) if self.metric == "poll_delay" => {
+                        self.poll_delay.on_executed(now.at, node.primary, executed);
                     }
                     Indication::Polled(number)
                         if self.metric == "poll_delay" && scope.includes_node(node) =>
                     {
-                        let written = self.write_times.get(number).copied();
-                        let written = written.unwrap_or(SimTime::from_nanos(*number)).min(now.at);
-                        self.durations.add(written, now);
+                        self.poll_delay.on_polled(now, id, *number);
                     }
                     _ => (),
                 }
@@ -422,13 +449,12 @@ impl Property<ServiceGraph> for Telemetry {
             "calls" | "served" | "peak_queue" | "peak_memory_bytes" => {
                 Some(Measurement::count(name, self.numerator))
             }
+            "poll_delay" => return CheckResult::Measured(self.poll_delay.measurements(name, end)),
             "replicas" => Some(Measurement::count(name, self.capacity.0)),
             "throughput" => Measurement::per_second(name, self.numerator, end),
-            "call_latency"
-            | "first_message_latency"
-            | "pool_wait"
-            | "queue_time"
-            | "poll_delay" => Some(Measurement::durations(name, &self.durations)),
+            "call_latency" | "first_message_latency" | "pool_wait" | "queue_time" => {
+                Some(Measurement::durations(name, &self.durations))
+            }
             _ => {
                 let denominator = self.denominator.saturating_add(self.available(end.at));
                 Measurement::ratio(name, self.numerator, denominator)
@@ -442,10 +468,14 @@ impl Property<ServiceGraph> for Telemetry {
                 end.at
             }
         });
+        let starts = starts.chain(self.upstream.iter().map(|_| end.at));
+        let abandoned = Measurement::abandoned(name, &self.abandoned)
+            .filter(|_| matches!(self.metric, "success_ratio" | "call_latency"));
         CheckResult::Measured(
             measurement
                 .into_iter()
                 .chain(Measurement::pending(name, starts, end))
+                .chain(abandoned)
                 .collect(),
         )
     }

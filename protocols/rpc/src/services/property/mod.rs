@@ -1,6 +1,7 @@
 //! Properties and metrics of a service graph. Each client node is one session.
 
 mod metrics;
+mod poll_delay;
 mod session;
 mod write_order;
 

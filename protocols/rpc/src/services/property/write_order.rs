@@ -1,6 +1,6 @@
 //! The order in which the writes to each row were executed.
 //!
-//! A version number only identifies a write. It comes from the clock of a node, so it cannot order the writes of two shards.
+//! A version number only identifies a write within its shard. It comes from the clock of a node, so it cannot order the writes of two shards.
 
 use alloc::collections::BTreeMap;
 
@@ -15,8 +15,8 @@ use crate::services::data::{Operation, Reply, Version};
 /// The writes to the rows of all databases.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct WriteOrder {
-    /// The first node of each node's service.
-    stores: BTreeMap<NodeId, NodeId>,
+    /// The first node of each node's service, and the primary of its shard.
+    stores: BTreeMap<NodeId, (NodeId, NodeId)>,
     /// The position and the moment of each write, by key and version. The first write to a row has position 1.
     writes: BTreeMap<(u64, Version), (u64, Ignored<Moment>)>,
     /// The number of writes, by key and store.
@@ -29,7 +29,7 @@ impl WriteOrder {
             Indication::Capacity(it) => {
                 _ = self
                     .stores
-                    .insert(node, NodeId(node.0.saturating_sub(it.index)))
+                    .insert(node, (NodeId(node.0.saturating_sub(it.index)), it.primary))
             }
             Indication::Rpc(Either::Right(Executed {
                 request,
@@ -52,8 +52,10 @@ impl WriteOrder {
 
     /// Returns the version with this number in the table of `node`.
     pub(super) fn version(&self, node: NodeId, number: u64) -> Version {
+        let (store, primary) = self.stores.get(&node).copied().unwrap_or((node, node));
         Version {
-            store: self.stores.get(&node).copied().unwrap_or(node),
+            store,
+            primary,
             number,
         }
     }

@@ -94,6 +94,13 @@ impl AnyEngine<'_> {
             duration: fault_duration,
             trigger,
         } = self.faults.definitions[index as usize].clone();
+        let is_draining = self
+            .limits
+            .drain_from
+            .is_some_and(|at| self.scheduler.now() >= SimTime::ZERO.after(at));
+        if is_draining && !matches!(action, Action::Join(_)) {
+            return;
+        }
         let marked_node = match &action {
             Action::Targeted { mark, .. } => self.faults.mark_targets.get(mark).copied().flatten(),
             _ => None,

@@ -6,7 +6,6 @@
 
 mod step;
 
-use super::MessageScript;
 use std::cmp::Reverse;
 use std::rc::Rc;
 
@@ -14,6 +13,7 @@ use kernel::env::ChoiceSource;
 use kernel::id::NodeId;
 use kernel::time::{SimDuration, SimTime};
 
+use super::MessageScript;
 use super::cluster::{ErasedEffect, ErasedEvent, ErasedValue, Transmission, ValueRef};
 use super::engine::{AnyEngine, node_id};
 use super::interpret::EventCause;

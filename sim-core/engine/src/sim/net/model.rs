@@ -64,7 +64,7 @@ pub struct MessageFault {
 /// A rule that selects the faults of individual messages, so that a run can be repeated with only some of them.
 pub trait MessageFaultFilter: fmt::Debug + Send + Sync {
     /// Returns whether the fault occurs. `is_sampled` is the random choice of the channel's model.
-    fn occurs(&self, fault: MessageFault, is_sampled: bool) -> bool;
+    fn occurs(&self, fault: MessageFault, at: kernel::time::SimTime, is_sampled: bool) -> bool;
 }
 
 impl NetworkModel {

@@ -274,6 +274,7 @@ impl AnyEngine<'_> {
                     to,
                     payload,
                 },
+                self.scheduler.now(),
                 is_sampled,
             ),
             ValueInfo::Tick | ValueInfo::Other => is_sampled,
