@@ -94,7 +94,10 @@ const COMMAND_GROUPS: [(&str, &[&str]); 4] = [
             "explain", "view", "trace", "diff", "plot", "export", "merge",
         ],
     ),
-    ("Other commands", &["list", "validate", "completions"]),
+    (
+        "Other commands",
+        &["list", "validate", "lsp", "completions"],
+    ),
 ];
 
 /// Returns the command line with grouped subcommands in its help. clap itself can list them only under one heading.
@@ -417,6 +420,8 @@ See also:
     /// Validate scenario files without running them
     #[command(arg_required_else_help = true)]
     Validate(ValidateArgs),
+    /// Run a language server for scenario files on standard input and output
+    Lsp,
     /// List the available protocols, properties, faults, metrics and scenarios
     #[command(arg_required_else_help = true)]
     List(ListArgs),
@@ -551,6 +556,7 @@ fn run_command(out: Console, registry: &Registry, command: &Command) -> Result<E
         Command::Merge(args) => commands::merge::merge(out, args),
         Command::Plot(args) => commands::plot::plot(out, registry, args),
         Command::Validate(args) => commands::validate::validate(out, registry, args),
+        Command::Lsp => commands::lsp::serve(registry),
         Command::List(args) => commands::list::list(out, registry, args),
         Command::Explain(args) => commands::explain::explain(out, registry, args),
         Command::CheckHistory(args) => commands::check_history::check_history(out, args),

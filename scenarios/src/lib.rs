@@ -9,6 +9,7 @@
 #![forbid(unsafe_code)]
 
 pub mod confidentiality;
+pub mod editor;
 pub mod engine_builder;
 pub mod format;
 pub mod history;

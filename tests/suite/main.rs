@@ -24,6 +24,7 @@ mod confidentiality;
 mod conformance;
 mod counts;
 mod draws;
+mod editor;
 mod examples;
 mod exhaustive;
 mod explanations;

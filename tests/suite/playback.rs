@@ -5,6 +5,7 @@ use engine::trace::TraceEventKind;
 use kernel::id::NodeId;
 use scenarios::format::{Overrides, Sources, read};
 use scenarios::run::{AssertionStatus, Playback, RunOptions, playback, run};
+use scenarios::testing::parse;
 
 /// Returns the playback of a run in which the sender crashes after sending to node 1, and node 1 does not relay.
 fn example_playback() -> Playback {
@@ -79,4 +80,46 @@ fn states_are_captured_after_each_event() {
     assert!(changes.iter().all(|change| change.text.contains("Eager {")));
     assert_eq!(changes[0].event, 0);
     assert_ne!(changes[0].text, changes[1].text);
+}
+
+#[test]
+fn summaries_agree_with_the_elections_in_the_trace() {
+    let text = r#"(name: "a", nodes: 3, protocol: Raft, stop: (at: "2s", when: Never),
+        faults: [Isolate(node: Marked("leader_elected"), at: "600ms", for: "1s")])"#;
+    let Playback {
+        trace, summaries, ..
+    } = playback(&parse(builtin_registry(), text)).unwrap();
+    let elections = trace.events.iter().filter(|it| matches!(it.kind, TraceEventKind::Mark(name) if trace.string(name) == "leader_elected"));
+    let elections: Vec<_> = elections.map(|it| (it.at, it.node)).collect();
+    let leaders = summaries.iter().filter(|it| it.2.phase == "leader");
+    let mut leaders: Vec<_> = leaders
+        .map(|it| (trace.get(it.0).unwrap().at, it.1))
+        .collect();
+    leaders.dedup_by_key(|it| it.1);
+    assert_eq!(elections.len(), 2);
+    assert_eq!(leaders, elections);
+}
+
+#[test]
+fn excerpt_is_a_part_of_the_full_trace() {
+    let text = r#"(name: "a", nodes: 3, protocol: Raft, faults: [Crash(node: 0, at: "100ms", for: "1800ms")], stop: (at: "2s", when: Never))"#;
+    let scenario = parse(builtin_registry(), text);
+    let full = playback(&scenario).unwrap().trace;
+    let center = kernel::time::SimTime::from_nanos(1_000_000_000);
+    let part = scenarios::run::excerpt(&scenario, center, 20).trace;
+    let middle = full.events.partition_point(|it| it.at < center);
+    let expected = full.events.iter().enumerate().filter(|(index, it)| {
+        (middle - 10..middle + 10).contains(index)
+            || index + 1 == full.events.len()
+            || matches!(
+                it.kind,
+                TraceEventKind::Crash(_) | TraceEventKind::Recover(_)
+            )
+    });
+    let expected = expected.map(|(_, it)| (it.id, it.kind.fields().text.map(|id| full.string(id))));
+    let actual = part
+        .events
+        .iter()
+        .map(|it| (it.id, it.kind.fields().text.map(|id| part.string(id))));
+    assert_eq!(Vec::from_iter(actual), Vec::from_iter(expected));
 }

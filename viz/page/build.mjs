@@ -11,9 +11,12 @@ const here = new URL(".", import.meta.url).pathname;
 const target = `${here}../assets/run.html`;
 
 async function bundled(file) {
-  const options = { entryPoints: [here + file], bundle: true, minify: true, write: false, target: "es2023", charset: "utf8", format: "iife" };
-  const { outputFiles } = await build(file.endsWith(".css") ? { ...options, format: undefined } : options);
-  return outputFiles[0].text.trim();
+  const options = { entryPoints: [here + file], bundle: true, minify: true, write: false, target: "es2023", charset: "utf8", format: "iife", metafile: true };
+  const { outputFiles, metafile } = await build(file.endsWith(".css") ? { ...options, format: undefined } : options);
+  // The licenses of the bundled libraries require their notices in every copy.
+  const libraries = Object.keys(metafile.inputs).flatMap((path) => /node_modules\/[^/]+/.exec(path) ?? []);
+  const notices = new Set(libraries.map((library) => `\n/*\n${readFileSync(`${here}${library}/LICENSE`, "utf8")}*/`));
+  return outputFiles[0].text.trim() + [...notices].join("");
 }
 
 const hash = (text) => `'sha256-${createHash("sha256").update(text).digest("base64")}'`;

@@ -9,7 +9,9 @@ use std::fmt::Write;
 
 use engine::trace::{EventFields, Trace, TraceEventKind};
 use kernel::id::NodeId;
+use kernel::protocol::StateSummary;
 use kernel::time::SimDuration;
+use kernel::time::SimTime;
 use miniz_oxide::deflate::compress_to_vec_zlib;
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -27,12 +29,18 @@ pub struct ViewerRun<'a> {
     pub status_changes: Vec<AssertionStatusChange>,
     /// Process state changes, in event order. May be empty.
     pub states: Vec<StateSnapshot>,
+    /// The changes of state summaries, each with its event ID and process, in event order. May be empty.
+    pub summaries: &'a [(u64, NodeId, StateSummary)],
     /// The network partitions of the run.
     pub partitions: Vec<ViewerPartition>,
     /// Metrics over time.
     pub metrics: Vec<MetricSeries>,
     /// The first event at which this run differs from the other run, if the viewer compares two runs.
     pub diverges_at: Option<u64>,
+    /// The period in which the trace is complete, if it is an excerpt of a long run.
+    pub window: Option<[SimTime; 2]>,
+    /// The time to show first.
+    pub opens_at: Option<SimTime>,
 }
 
 /// A network partition.
@@ -133,6 +141,15 @@ fn encode_run(run: &ViewerRun<'_>) -> Vec<u8> {
         "states": encode_state_diffs(&run.states),
         "diverges_at": run.diverges_at,
     });
+    if !run.summaries.is_empty() {
+        metadata["summaries"] = json!(run.summaries);
+    }
+    if let Some(window) = run.window {
+        metadata["window"] = json!(window.map(SimTime::as_nanos));
+    }
+    if let Some(at) = run.opens_at {
+        metadata["opens_at"] = json!(at.as_nanos());
+    }
     if !run.partitions.is_empty() {
         metadata["partitions"] = json!(run.partitions);
     }

@@ -73,6 +73,9 @@ fn embedded_run_contains_no_markup() {
     let result = json!({ "scenario": "all-kinds", "seed": u64::MAX, "nodes": 2, "params": {}, "properties": [], "faults": [] });
     let trace = trace();
     let run = ViewerRun {
+        summaries: &[],
+        window: None,
+        opens_at: None,
         result: &result,
         trace: &trace,
         status_changes: vec![AssertionStatusChange {

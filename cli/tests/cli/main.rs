@@ -9,6 +9,7 @@ mod explore;
 mod export;
 mod external;
 mod files;
+mod lsp;
 mod new_crate;
 mod path;
 mod pictures;

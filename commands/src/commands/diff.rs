@@ -11,6 +11,7 @@ use crate::error::Error;
 use crate::exit::Exit;
 use crate::output::console::{Console, Style, sanitize};
 use crate::output::event::format_event;
+use crate::saved::viewer::Part;
 use crate::saved::viewer::{LoadedRun, load_run};
 use crate::shell::{program_name, shell_quote};
 
@@ -29,7 +30,10 @@ pub struct DiffArgs {
 /// Prints the first event at which two runs differ, ignoring timing. Exits with code 1 if the runs differ, even if
 /// only in their timing.
 pub fn diff(out: Console, registry: &Registry, args: &DiffArgs) -> Result<Exit, Error> {
-    let load = |run| load_run(out, registry, &args.runs_dir, run).map(|(loaded_run, _)| loaded_run);
+    let load = |run| {
+        load_run(out, registry, &args.runs_dir, run, Part::Recorded)
+            .map(|(loaded_run, _)| loaded_run)
+    };
     let (first, second) = (load(&args.first)?, load(&args.second)?);
     let traces = [&first.playback.trace, &second.playback.trace];
     let mut text = format!(

@@ -8,6 +8,7 @@ pub(crate) mod explain;
 pub(crate) mod explore;
 pub(crate) mod export;
 pub(crate) mod list;
+pub(crate) mod lsp;
 #[cfg(feature = "external")]
 pub(crate) mod maelstrom;
 pub(crate) mod merge;

@@ -3,6 +3,8 @@
 use std::path::{Path, PathBuf};
 
 use engine::trace::format_fingerprint;
+use kernel::time::{SimDuration, SimTime};
+use scenarios::format::AssertionKind;
 use scenarios::format::{Overrides, Scenario, TraceLevel as Level, read};
 use scenarios::registry::Registry;
 use scenarios::run::{
@@ -24,11 +26,25 @@ use crate::saved::time_series::time_series;
 use crate::saved::trace::load_trace;
 use crate::shell::{program_name, shell_quote};
 
-/// A run is re-executed only if it has at most this many events. Longer runs are shown as recorded.
+/// The viewer holds a whole run only if it has at most this many events.
 const MAX_REEXECUTED_EVENTS: u64 = 1_000_000;
 
 /// In the viewers for a sweep report, runs with more events than this have no node states or assertion statuses.
 const MAX_DETAILED_EVENTS: u64 = 1_000;
+
+/// The number of consecutive events that the viewer holds of a longer run.
+const EXCERPT_EVENTS: usize = 200_000;
+
+/// The part of a long run to load.
+#[derive(Clone, Copy)]
+pub enum Part {
+    /// The saved trace, which starts at the beginning of the run and is therefore comparable with others.
+    Recorded,
+    /// The events around the first failure.
+    Failure,
+    /// The events around a time.
+    Around(SimDuration),
+}
 
 /// A run that has been loaded for the viewer.
 pub struct LoadedRun {
@@ -40,6 +56,9 @@ pub struct LoadedRun {
     pub is_reproduced: bool,
     /// The scenario, if this program can read it.
     scenario: Option<Scenario>,
+    /// See [`ViewerRun::window`].
+    window: Option<[SimTime; 2]>,
+    opens_at: Option<SimTime>,
 }
 
 impl LoadedRun {
@@ -91,6 +110,9 @@ impl LoadedRun {
             states: states.iter().map(state).collect(),
             partitions: layouts.iter().map(partition).collect(),
             metrics: series.to_vec(),
+            summaries: &self.playback.summaries,
+            window: self.window,
+            opens_at: self.opens_at,
             diverges_at: None,
         }
     }
@@ -102,6 +124,7 @@ pub fn load_run(
     registry: &Registry,
     root: &Path,
     run: &str,
+    part: Part,
 ) -> Result<(LoadedRun, PathBuf), Error> {
     let (text, path) =
         run_directory::read(root, run, run_directory::RESULT).map_err(Error::read)?;
@@ -114,10 +137,17 @@ pub fn load_run(
     if !is_allowed {
         out.note("note: showing the run as recorded; `--allow-programs` starts its program to add timers and assertion statuses");
     }
-    let reexecution = scenario
+    let opens_at = match part {
+        Part::Recorded => None,
+        Part::Failure => scenario.as_ref().and_then(|it| failure_time(it, &result)),
+        Part::Around(at) => Some(SimTime::ZERO.after(at)),
+    };
+    let center = (!matches!(part, Part::Recorded)).then(|| opens_at.unwrap_or(SimTime::ZERO));
+    let (reexecution, window) = scenario
         .as_ref()
         .filter(|_| is_allowed)
-        .and_then(|scenario| reexecute(scenario, &result));
+        .and_then(|scenario| reexecute(scenario, &result, center))
+        .unzip();
     let is_reproduced = reexecution.is_some();
     if result["verdict"] == "nondeterministic" {
         out.eprintln(format_args!(
@@ -130,8 +160,7 @@ pub fn load_run(
         None => Playback {
             trace: load_trace(out, root, run)?.1,
             fingerprint: 0,
-            statuses: Vec::new(),
-            states: Vec::new(),
+            ..Playback::default()
         },
     };
     playback.trace.roles = roles(scenario.as_ref());
@@ -140,6 +169,8 @@ pub fn load_run(
         playback,
         is_reproduced,
         scenario,
+        window: window.flatten(),
+        opens_at,
     };
     Ok((loaded, dir))
 }
@@ -151,7 +182,7 @@ pub fn render_saved_run(
     root: &Path,
     run: &str,
 ) -> Result<String, Error> {
-    let (mut loaded, _) = load_run(out, registry, root, run)?;
+    let (mut loaded, _) = load_run(out, registry, root, run, Part::Failure)?;
     let series = loaded.time_series(&[])?;
     Ok(render_html(&[loaded.viewer_data(&series)]))
 }
@@ -171,8 +202,7 @@ pub fn render_scenario(registry: &Registry, path: &Path) -> Option<String> {
         Playback {
             trace: run.trace.take()?,
             fingerprint: run.fingerprint,
-            statuses: Vec::new(),
-            states: Vec::new(),
+            ..Playback::default()
         }
     };
     playback.trace.roles = scenario.roles();
@@ -186,16 +216,56 @@ pub fn render_scenario(registry: &Registry, path: &Path) -> Option<String> {
         playback,
         is_reproduced: true,
         scenario: Some(scenario),
+        window: None,
+        opens_at: None,
     };
     let series = loaded.time_series(&[]).ok()?;
     Some(render_html(&[loaded.viewer_data(&series)]))
 }
 
-/// Re-executes a run. Returns `None` if the run is too long or its fingerprint differs.
-fn reexecute(scenario: &Scenario, result: &Value) -> Option<Playback> {
-    if result["metrics"]["events"].as_u64()? > MAX_REEXECUTED_EVENTS {
-        return None;
+/// Returns the time of the first violated assertion, preferring an unexpected one. For a metric, it is the start of its window.
+fn failure_time(scenario: &Scenario, result: &Value) -> Option<SimTime> {
+    let assertions = scenario
+        .expect
+        .iter()
+        .filter(|it| it.is_enabled())
+        .zip(result["properties"].as_array()?);
+    let (assertion, saved) = assertions
+        .filter(|(_, it)| it["verdict"] == "violated")
+        .min_by_key(|(_, it)| it["as_expected"] == true)?;
+    match (saved["violation"]["since_ns"].as_u64(), &assertion.kind) {
+        (Some(at), _) => Some(SimTime::from_nanos(at)),
+        (None, AssertionKind::Metric { window, .. }) => {
+            Some(SimTime::ZERO.after(window.bounds()[0]?))
+        }
+        (None, _) => None,
     }
-    let playback = playback(scenario)?;
-    (result["fingerprint"] == format_fingerprint(playback.fingerprint)).then_some(playback)
+}
+
+/// Re-executes a run. Of a long run, returns the window around `center`. Returns `None` if the fingerprint differs.
+fn reexecute(
+    scenario: &Scenario,
+    result: &Value,
+    center: Option<SimTime>,
+) -> Option<(Playback, Option<[SimTime; 2]>)> {
+    let (playback, window) = if result["metrics"]["events"].as_u64()? <= MAX_REEXECUTED_EVENTS {
+        (playback(scenario)?, None)
+    } else {
+        let center = center.filter(|_| scenario.protocol.hosting.is_reproducible())?;
+        let run::Excerpt {
+            trace,
+            window,
+            fingerprint,
+        } = run::excerpt(scenario, center, EXCERPT_EVENTS);
+        (
+            Playback {
+                trace,
+                fingerprint,
+                ..Playback::default()
+            },
+            Some(window),
+        )
+    };
+    (result["fingerprint"] == format_fingerprint(playback.fingerprint))
+        .then_some((playback, window))
 }

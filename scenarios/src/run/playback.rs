@@ -10,6 +10,7 @@ use engine::sim::PropertyVerdict;
 use engine::trace::Trace;
 use kernel::id::NodeId;
 use kernel::property;
+use kernel::protocol::StateSummary;
 
 use super::cluster::property_assertions;
 use super::plan::LatencyMode;
@@ -26,9 +27,11 @@ const EVENTS_MAX: u64 = 20_000;
 const NODE_CHECKS_MAX: u64 = 20_000_000;
 /// Maximum total size of the captured states, in bytes.
 const STATE_BYTES_MAX: usize = 32 << 20;
+/// Maximum length of the detail of a summary.
+const DETAIL_CHARS_MAX: usize = 40;
 
 /// The events, assertion statuses and node states of a run.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct Playback {
     /// The full trace.
     pub trace: Trace,
@@ -38,6 +41,8 @@ pub struct Playback {
     pub statuses: Vec<StatusChange>,
     /// The changes of node states, in event order. Empty for long runs.
     pub states: Vec<StateChange>,
+    /// The changes of state summaries: the number of the event (0 at the start), the node and its new summary.
+    pub summaries: Vec<(u64, NodeId, StateSummary)>,
 }
 
 /// A change in the status of an assertion.
@@ -81,12 +86,14 @@ pub fn playback(scenario: &Scenario) -> Option<Playback> {
     let mut playback = Playback {
         trace,
         fingerprint: outcome.fingerprint,
-        statuses: Vec::new(),
-        states: Vec::new(),
+        ..Playback::default()
     };
     let node_checks = outcome.events.saturating_mul(scenario.nodes.into());
     if outcome.events <= EVENTS_MAX && node_checks <= NODE_CHECKS_MAX {
         isolated(scenario, || playback.capture_changes(scenario));
+    }
+    if scenario.protocol.hosting.program.is_none() {
+        isolated(scenario, || playback.capture_summaries(scenario));
     }
     Some(playback)
 }
@@ -138,6 +145,31 @@ impl Playback {
             // A step is atomic: the engine has also executed the immediate effects of the event.
             (event, previous) = (now + 1, now);
         }
+    }
+
+    /// Reruns the scenario and captures the summaries, which unlike whole states are cheap enough for a long run.
+    fn capture_summaries(&mut self, scenario: &Scenario) {
+        let mut engine = build_engine(scenario);
+        let mut last = vec![StateSummary::default(); scenario.nodes as usize];
+        let (mut event, mut previous, mut is_running) = (0, 0, true);
+        // If the protocol panics, keep the changes captured before the panic.
+        let _ = catch_unwind(AssertUnwindSafe(|| {
+            while is_running {
+                is_running = engine.run_to(event);
+                let now = engine.position().event;
+                for node in self.active_nodes(scenario, previous, now) {
+                    let mut summary = engine.state_summary(node).unwrap_or_default();
+                    if let Some((end, _)) = summary.detail.char_indices().nth(DETAIL_CHARS_MAX) {
+                        summary.detail.replace_range(end.., "…");
+                    }
+                    if summary != last[node.index()] {
+                        last[node.index()] = summary.clone();
+                        self.summaries.push((event, node, summary));
+                    }
+                }
+                (event, previous) = (now + 1, now);
+            }
+        }));
     }
 
     /// Returns the nodes that have an event in the range `previous + 1..=now`. Returns all nodes if `previous` is 0.

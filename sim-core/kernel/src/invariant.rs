@@ -45,6 +45,7 @@ use std::rc::Rc;
 use super::id::NodeId;
 use super::property::{PropertyInfo, PropertyKind};
 use super::protocol::Protocol;
+use crate::protocol::StateSummary;
 
 /// A read-only view of the layer `P` on one node, passed to invariants.
 #[derive(Debug)]
@@ -103,6 +104,7 @@ pub struct LayerRef<'a> {
     type_id: TypeId,
     state: &'a dyn Any,
     disk: &'a dyn Any,
+    summarize: fn(&dyn Any) -> Option<StateSummary>,
 }
 
 impl<'a> LayerRef<'a> {
@@ -112,7 +114,14 @@ impl<'a> LayerRef<'a> {
             type_id: TypeId::of::<P>(),
             state,
             disk,
+            summarize: |state| state.downcast_ref::<P>()?.state_summary(),
         }
+    }
+
+    /// Returns the layer's [`Protocol::state_summary`].
+    #[must_use]
+    pub fn state_summary(&self) -> Option<StateSummary> {
+        (self.summarize)(self.state)
     }
 }
 

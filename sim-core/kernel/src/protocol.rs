@@ -68,6 +68,15 @@ use super::random::{Probability, Sampler};
 use super::stack::Stack;
 use super::time::{LocalTime, SimDuration};
 
+/// A short description of a node's state. See [`Protocol::state_summary`].
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct StateSummary {
+    /// One of a few names, such as `leader`, or empty. Each phase has its own color.
+    pub phase: &'static str,
+    /// A value that may change often, such as `term 3` or a vector clock.
+    pub detail: String,
+}
+
 /// A protocol layer: a deterministic state machine with a single event handler.
 ///
 /// The `Clone + Eq + Hash` bounds let drivers fork, compare and explore states. They also rule out `HashMap` fields,
@@ -119,6 +128,12 @@ pub trait Protocol: Clone + Eq + Hash + Debug + 'static {
     #[must_use]
     fn invariants() -> Vec<Invariant> {
         Vec::new()
+    }
+
+    /// Returns a short description of this layer's state, for the animation in the trace viewer. The viewer shows the
+    /// topmost layer that has one. It never affects a run.
+    fn state_summary(&self) -> Option<StateSummary> {
+        None
     }
 
     /// Passes this layer to the invariant checker. A composite protocol overrides this method to visit each of its

@@ -63,8 +63,14 @@ export interface Metadata {
   /** Bytes per value in each column. */
   widths: number[];
   unrecorded_events: number;
+  /** The period in which the events are complete, in nanoseconds. Missing unless they are an excerpt of a long run. */
+  window?: [from: number, until: number];
+  /** The time to show first, in nanoseconds. */
+  opens_at?: number;
   status_changes: StatusChange[];
   states: StateChange[];
+  /** The changes of state summaries. Missing if the protocol has none. */
+  summaries?: [event: number, node: number, summary: StateSummary][];
   /** Network partitions. Missing if there are none. */
   partitions?: Partition[];
   /** The role of each node, such as `broker`. Missing if all nodes have the same role. */
@@ -90,6 +96,12 @@ export interface StateChange {
   node: number;
   /** A line diff from the previous state. Each step keeps, deletes and inserts lines. Lines after the last step are kept. */
   steps: [stay: number, go: number, come: string[]][];
+}
+
+/** A short description of a node's state, such as `leader` and `term 3`. */
+export interface StateSummary {
+  phase: string;
+  detail: string;
 }
 
 /** A time series of a metric. */

@@ -148,3 +148,9 @@ export function describeAsText(run: Run, event: number): string {
 export function toText({ subject, action, payload, details }: Description): string {
   return `${subject}${action}${payload && ` ${payload}`}${details && ` (${details})`}`;
 }
+
+/** States which events of a run are missing. Returns an empty string if none are. */
+export function describeExtent({ metadata: { window, unrecorded_events: missing } }: Run): string {
+  if (window) return `This page holds only the events from ${window.map(formatDuration).join(" to ")}. Charts and faults cover the whole run. Use “view --at TIME” for another part.`;
+  return missing > 0 ? `The last ${formatCount(missing)} events were not recorded.` : "";
+}

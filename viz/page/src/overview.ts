@@ -37,7 +37,7 @@ export class Overview {
 
   constructor(private readonly run: Run) {
     this.height = height(run);
-    this.dissemination = findDissemination(run);
+    this.dissemination = run.metadata.window ? null : findDissemination(run);
     this.order = Int32Array.from({ length: run.nodes }, (_, node) => node);
     if (this.dissemination) {
       const { received, delivered } = this.dissemination;
@@ -45,7 +45,7 @@ export class Overview {
     }
     this.row = new Int32Array(run.nodes);
     this.order.forEach((node, row) => (this.row[node] = row));
-    this.caption = this.dissemination ? describeDissemination(run, this.dissemination) : `Event density over time: ${formatCount(run.nodes)} nodes, one per row`;
+    this.caption = this.dissemination ? describeDissemination(run, this.dissemination) : `Event density ${run.metadata.window ? "in the excerpt" : "over time"}: ${formatCount(run.nodes)} nodes, one per row`;
   }
 
   /** Returns the horizontal position of an event, from 0 to 1. */

@@ -31,8 +31,8 @@ export class OverviewWidget {
     map.addEventListener("pointermove", (pointer) => pointer.buttons === 1 && this.seek(pointer));
     byId("charts").addEventListener("pointerdown", (pointer) => this.seek(pointer));
     byId("charts").addEventListener("pointermove", (pointer) => pointer.buttons === 1 && this.seek(pointer));
-    addEventListener("resize", () => this.draw());
-    matchMedia("(prefers-color-scheme: dark)").addEventListener("change", () => this.draw());
+    addEventListener("resize", () => this.redraw());
+    matchMedia("(prefers-color-scheme: dark)").addEventListener("change", () => this.redraw());
   }
 
   /** Shows the overview if the run needs one. For long runs, drawing is deferred so that the lanes appear first. */
@@ -43,8 +43,8 @@ export class OverviewWidget {
     byId("overview").hidden = !needsOverview(run);
     if (!needsOverview(run)) return;
     this.map.style.height = `${height(run)}px`;
-    if (this.overview || run.count < DEFER_EVENTS_MIN) this.draw();
-    else requestAnimationFrame(() => setTimeout(() => this.draw()));
+    if (this.overview || run.count < DEFER_EVENTS_MIN) this.redraw();
+    else requestAnimationFrame(() => setTimeout(() => this.redraw()));
   }
 
   /** Outlines the range that is visible in the viewport. */
@@ -58,13 +58,14 @@ export class OverviewWidget {
     [style.left, style.width] = [`${from * 100}%`, `${(to - from) * 100}%`];
   }
 
-  private draw(): void {
+  /** Draws the overview at its current size. */
+  redraw(): void {
     const { map, run } = this;
-    if (!run || !needsOverview(run)) return;
+    if (!run || !needsOverview(run) || !map.parentElement?.clientWidth) return;
     const overview = this.overview ?? new Overview(run);
     this.overview = overview;
     this.cache.set(run, overview);
-    const [width, pixelRatio] = [map.parentElement?.clientWidth ?? 0, window.devicePixelRatio || 1];
+    const [width, pixelRatio] = [map.parentElement.clientWidth, window.devicePixelRatio || 1];
     [map.width, map.height] = [width * pixelRatio, overview.height * pixelRatio];
     const ctx = map.getContext("2d") as CanvasRenderingContext2D;
     ctx.scale(pixelRatio, pixelRatio);

@@ -1,5 +1,6 @@
 // The viewer's controller. User actions update the view state, and everything on screen is derived from that state.
 
+import { RunAnimation } from "./animation.ts";
 import { Diagram, type DiagramContent } from "./diagram.ts";
 import { el, byId, querySelector } from "./dom.ts";
 import { type Lanes, lanes } from "./lanes.ts";
@@ -9,9 +10,10 @@ import * as panel from "./panel.ts";
 import { rows } from "./rows.ts";
 import { NONE, type Run } from "./run.ts";
 import { OverviewWidget } from "./overview_widget.ts";
+import { partitionPoint } from "./timeline.ts";
 import * as toolbar from "./toolbar.ts";
 import { type View, ZOOM, initialView, fromLink, toLink } from "./view.ts";
-import { formatCount, describeAsText } from "./describe.ts";
+import { formatCount, describeAsText, describeExtent } from "./describe.ts";
 
 /** Maximum number of collapsed events that one click expands. */
 const EXPAND_MAX = 200;
@@ -34,6 +36,8 @@ export class Page {
   private readonly expanded: Uint8Array[];
   private readonly visibleCache: VisibleRun[] = [];
   private view: View;
+  /** The animation of the active run, if it is shown. */
+  private animation: RunAnimation | null = null;
 
   constructor(private readonly runs: Run[]) {
     this.initialViews = runs.map(initialView);
@@ -55,8 +59,14 @@ export class Page {
     toolbar.listen(() => this.run, () => this.view, (change) => this.change(change));
     byId("out").addEventListener("click", () => this.zoom(-1));
     byId("in").addEventListener("click", () => this.zoom(1));
+    byId("animate").addEventListener("click", () => this.showAnimation(!this.animation));
+    addEventListener("resize", () => this.animation?.redraw());
+    matchMedia("(prefers-color-scheme: dark)").addEventListener("change", () => this.animation?.redraw());
     if (location.hash) this.follow(parseLink(location.hash));
     else this.start();
+    // Without a failure to show, the phases are the best overview of a run.
+    const hasPhases = this.run.metadata.summaries?.some(([, , { phase }]) => phase !== "");
+    if (hasPhases && runs.length === 1 && this.run.metadata.opens_at === undefined && !this.run.metadata.metrics) this.showAnimation(true);
     addEventListener("hashchange", () => this.follow(parseLink(location.hash)));
     document.addEventListener("keydown", (key) => this.key(key));
   }
@@ -111,6 +121,10 @@ export class Page {
   private openAll(): void {
     if (!this.isSideBySide || this.view.selected !== NONE) this.diagram.open(this.focusedEvent);
     else this.align();
+    const { run, focusedEvent } = this;
+    const time = run.metadata.opens_at;
+    if (time === undefined || this.view.selected !== NONE || run.at[focusedEvent] === time || run.count === 0) return;
+    this.diagram.reveal(partitionPoint(run.count - 1, (event) => run.at[event] < time), true);
   }
 
   /** Centers each diagram on the divergence point. A run without a diverging event is centered on the same virtual time. */
@@ -171,8 +185,24 @@ export class Page {
     panel.renderEvent(run, view.selected, view.highlight, this.actions);
     toolbar.show(run, view, visibleCount, highlights !== null);
     this.renderRunSelector();
+    byId("extent").textContent = describeExtent(run);
+    byId("extent").hidden = describeExtent(run) === "";
     this.overview.show(run, view.axis);
     this.diagram.show(this.visibleFor(view), anchor);
+    if (this.animation && this.animation.run !== run) this.showAnimation(true);
+  }
+
+  private showAnimation(isShown: boolean): void {
+    this.animation?.pause();
+    byId("animation").hidden = !isShown;
+    byId("animate").ariaPressed = String(isShown);
+    this.animation = !isShown ? null : new RunAnimation(this.run, {
+      palette: () => this.diagram.palette,
+      select: (event) => this.goTo(event),
+      reveal: (event) => this.diagram.reveal(event, true),
+    });
+    this.animation?.goTo(this.view.selected);
+    (this.animation ?? this.overview).redraw();
   }
 
   /** Returns the visible part of a run, cached by view identity. Every change creates a new view object. */
@@ -239,6 +269,7 @@ export class Page {
     if (event === undefined || event === NONE) return;
     this.change({ selected: event, highlight: mode }, event);
     this.diagram.reveal(event);
+    this.animation?.goTo(event);
   }
 
   /** Selects the event in the previous or next row. */
@@ -305,7 +336,7 @@ export class Page {
   private key(key: KeyboardEvent): void {
     const keys = byId<HTMLDialogElement>("keys");
     if (key.ctrlKey || key.metaKey || key.altKey || keys.open) return;
-    if (key.target instanceof HTMLInputElement && key.target.type !== "checkbox") {
+    if (key.target instanceof HTMLSelectElement || key.target instanceof HTMLInputElement && key.target.type !== "checkbox") {
       if (key.key === "Escape" || key.key === "Enter") key.target.blur();
       return;
     }
@@ -316,6 +347,7 @@ export class Page {
       ArrowUp: () => this.step(-1),
       ArrowLeft: () => view.selected !== NONE && this.goTo(run.cause[view.selected]),
       ArrowRight: () => view.selected !== NONE && this.goTo(run.effects(view.selected)[0]),
+      a: () => this.showAnimation(!this.animation),
       w: () => mode("chain"),
       p: () => mode("past"),
       f: () => mode("future"),

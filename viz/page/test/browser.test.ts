@@ -262,3 +262,33 @@ test("loads and scrolls 100,000 events quickly", { skip }, async (context) => {
   assert.deepEqual(errors, []);
   await tab.close();
 });
+
+test("animates with the keyboard, and follows the selection", { skip }, async () => {
+  const tab = await open("animation", [data(RESULT, LINES, [], { summaries: [[5, 1, { phase: HOSTILE, detail: "term 1" }]] })]);
+  const picture = () => tab.locator("#topology").evaluate((canvas: HTMLCanvasElement) => canvas.toDataURL());
+  await tab.keyboard.press("a");
+  assert.ok(await tab.isHidden("#animation"));
+  await tab.keyboard.press("a");
+  assert.ok((await tab.innerText("#legend")).includes(HOSTILE));
+  const atStart = await picture();
+  for (let step = 0; step < 5; step++) await tab.press("#forward", "Enter");
+  assert.equal(await tab.innerText("#clock"), "3.000 ms");
+  assert.match(tab.url(), /event=5/);
+  assert.notEqual(await picture(), atStart);
+  await tab.press("#play", "Enter");
+  await tab.locator("#clock", { hasText: "4.000 ms" }).waitFor();
+  assert.equal(await tab.innerText("#play"), "Play");
+  await tab.press("#slider", "Home");
+  assert.equal(await tab.innerText("#clock"), "0.000 ms");
+  assert.deepEqual(errors, []);
+  await tab.close();
+});
+
+test("states that an excerpt is incomplete, and plays only its window", { skip }, async () => {
+  const tab = await open("excerpt", [data(RESULT, LINES, [], { window: [MS, 3 * MS] })]);
+  assert.match(await tab.innerText("#extent"), /only the events from 1 ?ms to 3 ?ms/);
+  await tab.click("#animate");
+  await tab.press("#slider", "End");
+  assert.equal(await tab.innerText("#clock"), "3.000 ms");
+  await tab.close();
+});

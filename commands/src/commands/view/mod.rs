@@ -8,15 +8,18 @@ use std::process::{Command, Stdio};
 
 use clap::Args;
 use engine::trace::first_difference;
+use kernel::time::SimDuration;
 use scenarios::registry::Registry;
 use viz::view::{ViewerRun, render_html};
 
 use crate::args::chart::ChartArgs;
+use crate::args::parse_duration;
 use crate::error::Error;
 use crate::exit::Exit;
 use crate::output::console::Console;
 use crate::output::write::{check_overwrite, write_file};
 use crate::saved::results::results_dir;
+use crate::saved::viewer::Part;
 use crate::saved::viewer::load_run;
 
 /// Arguments of `stormglass view`.
@@ -28,6 +31,9 @@ pub struct ViewArgs {
     /// Metrics to plot over time in the viewer, such as `throughput` or `p99(call_latency)`
     #[arg(long, value_name = "METRIC")]
     pub over_time: Vec<String>,
+    /// Open the run at this time. Of a long run, the page holds the events around it [default: the failure]
+    #[arg(long, value_name = "TIME", value_parser = parse_duration)]
+    pub at: Option<SimDuration>,
     /// Output file [default: `view.html` in the directory of the first argument]
     #[arg(short, long, value_name = "FILE")]
     pub output: Option<PathBuf>,
@@ -59,6 +65,9 @@ pub fn view(out: Console, registry: &Registry, args: &ViewArgs) -> Result<Exit, 
             "the chart options apply to sweeps; to plot a metric of a run, use `--over-time METRIC`",
         ));
     }
+    if args.at.is_some() && (has_sweep || is_index || dirs.len() > 1) {
+        return Err(Error::usage("`--at` applies to a single run"));
+    }
     let (html, output) = if has_sweep || is_index {
         if !args.over_time.is_empty() {
             return Err(Error::usage(
@@ -89,8 +98,12 @@ fn render_traces(
     args: &ViewArgs,
 ) -> Result<(String, PathBuf), Error> {
     let (mut loaded, mut dirs) = (Vec::new(), Vec::new());
+    let part = match args.run.len() {
+        1 => args.at.map_or(Part::Failure, Part::Around),
+        _ => Part::Recorded,
+    };
     for run in &args.run {
-        let (mut loaded_run, dir) = load_run(out, registry, &args.runs, run)?;
+        let (mut loaded_run, dir) = load_run(out, registry, &args.runs, run, part)?;
         let series = loaded_run.time_series(&args.over_time)?;
         loaded.push((loaded_run, series));
         dirs.push(dir);

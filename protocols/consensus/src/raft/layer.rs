@@ -4,12 +4,14 @@ use alloc::vec::Vec;
 
 use kernel::invariant::Invariant;
 use kernel::prelude::*;
+use kernel::protocol::StateSummary;
 
 use super::election::ElectionCause;
 use super::invariants::invariants;
 use super::message::{ClientRequest, Message, Timer};
 use super::persistent_state::{DiskWrite, PersistentState};
 use super::state::Raft;
+use super::state::Role;
 use crate::replicated_log::{LogIndication, LogRequest, ReplicatedLog};
 
 impl<C: Payload, Q: AtLeast<FairLoss>> Protocol for Raft<C, Q> {
@@ -43,6 +45,22 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Protocol for Raft<C, Q> {
 
     fn invariants() -> Vec<Invariant> {
         invariants::<C, Q>()
+    }
+
+    fn state_summary(&self) -> Option<StateSummary> {
+        let phase = match self.role {
+            Role::Follower => "follower",
+            Role::Candidate { .. } => "candidate",
+            Role::Leader(_) => "leader",
+        };
+        Some(StateSummary {
+            phase,
+            detail: alloc::format!(
+                "term {}, commit {}",
+                self.persistent.current_term,
+                self.commit_index
+            ),
+        })
     }
 }
 

@@ -11,11 +11,14 @@
 //! Limitations: the clock is not persisted. After a restart, a process's timestamps are inconsistent with those of its
 //! earlier events.
 
+use alloc::string::ToString;
 use core::marker::PhantomData;
 
 use base::clock::{AnyClock, AnyTime, Clock, ClockKind};
 use base::link::IdentityLink;
 use kernel::prelude::*;
+use kernel::property::Ignored;
+use kernel::protocol::StateSummary;
 use kernel::text::Text;
 
 use crate::clocked::{Clocked, Indication, Request, Timed};
@@ -26,17 +29,20 @@ use crate::{Basic, BestEffort, Deliver, Multicast, MulticastPort};
 /// If the clock could not have produced a message's timestamp, the layer drops the message and records the mark
 /// `timestamp_rejected`.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct Timestamping<C, P, G> {
+pub struct Timestamping<C: Clock, P, G> {
     clock: C,
+    /// The timestamp of the last event, for the state summary.
+    last: Ignored<Option<C::Time>>,
     multicast: PhantomData<fn() -> (P, G)>,
 }
 
-impl<C, P, G> Timestamping<C, P, G> {
+impl<C: Clock, P, G> Timestamping<C, P, G> {
     /// Creates the layer with the given clock. All processes must use the same kind of clock.
     #[must_use]
     pub const fn new(clock: C) -> Self {
         Timestamping {
             clock,
+            last: Ignored(None),
             multicast: PhantomData,
         }
     }
@@ -73,12 +79,20 @@ impl<C: Clock, P: Payload, G: Guarantee> Protocol for Timestamping<C, P, G> {
             Event::Timer(never) => match never {},
         }
     }
+
+    fn state_summary(&self) -> Option<StateSummary> {
+        Some(StateSummary {
+            phase: "",
+            detail: self.last.0.as_ref()?.to_string(),
+        })
+    }
 }
 
 impl<C: Clock, P: Payload, G: Guarantee> Timestamping<C, P, G> {
     fn on_request(&mut self, request: Request<P>, fx: &mut impl Effects<Self>) {
         let me = fx.me();
         let at = self.clock.tick(me, || fx.now());
+        self.last.0 = Some(at.clone());
         // Report a send event first, because the lower layer may deliver the message synchronously.
         match request {
             Request::Multicast(Multicast(payload)) => {
@@ -111,6 +125,7 @@ impl<C: Clock, P: Payload, G: Guarantee> Timestamping<C, P, G> {
             return None;
         }
         let timestamp = self.clock.receive(me, &sent, || fx.now());
+        self.last.0 = Some(timestamp.clone());
         Some((Deliver { origin, payload }, timestamp, sent))
     }
 }

@@ -13,6 +13,7 @@ use kernel::env::Env;
 use kernel::id::NodeId;
 use kernel::port::Group;
 use kernel::property::{Measurement, Moment, RunEnd};
+use kernel::protocol::StateSummary;
 use kernel::time::{LocalTime, SimDuration, SimTime};
 use kernel::wire;
 use serde::Serialize;
@@ -291,6 +292,9 @@ pub trait Cluster {
 
     /// Returns a human-readable dump of a node's program and disk. An empty disk is omitted.
     fn format_state(&self, node: NodeId) -> String;
+
+    /// Returns the summary of the topmost layer that has one.
+    fn state_summary(&self, node: NodeId) -> Option<StateSummary>;
 
     /// Returns whether the programs cannot be cloned, compared or hashed.
     fn is_opaque(&self) -> bool;

@@ -3,6 +3,7 @@
 
 use kernel::id::NodeId;
 use kernel::property::RunEnd;
+use kernel::protocol::StateSummary;
 use kernel::time::{SimDuration, SimTime};
 
 use super::activity::Activity;
@@ -41,6 +42,12 @@ impl AnyEngine<'_> {
     #[must_use]
     pub fn format_state(&self, node: NodeId) -> String {
         self.cluster.format_state(node)
+    }
+
+    /// Returns the summary of the topmost layer of a node that has one.
+    #[must_use]
+    pub fn state_summary(&self, node: NodeId) -> Option<StateSummary> {
+        self.cluster.state_summary(node)
     }
 
     /// Returns the verdicts that the checkers would give if the run were stopped now. The checkers are not modified.

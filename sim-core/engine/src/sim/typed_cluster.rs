@@ -11,6 +11,7 @@ use kernel::id::NodeId;
 use kernel::invariant::{Invariant, NodeLayer};
 use kernel::port::{Arrival, Ind, Req, Transmit};
 use kernel::property::{Measurement, Moment, Observation, Property, RunEnd};
+use kernel::protocol::StateSummary;
 use kernel::protocol::{Effect, Emit, Event, Node, Protocol};
 use kernel::time::SimDuration;
 use kernel::wire;
@@ -520,6 +521,12 @@ impl<P: Node> Cluster for TypedCluster<'_, P> {
         format!("{program:#?}\ndisk {disk:#?}")
     }
 
+    fn state_summary(&self, node: NodeId) -> Option<StateSummary> {
+        let mut layers = Vec::new();
+        self.processes[node.index()].collect_layers((node, true), &mut layers);
+        first_summary(&layers)
+    }
+
     fn is_opaque(&self) -> bool {
         P::IS_OPAQUE
     }
@@ -593,4 +600,9 @@ fn restore_disk<D: Disk>(boot_state: &BootState) -> Option<D> {
         disk.apply(wire::decode(bytes)?);
     }
     Some(disk)
+}
+
+/// Not generic, so that it is compiled once for all protocols.
+fn first_summary(layers: &[NodeLayer<'_>]) -> Option<StateSummary> {
+    layers.iter().find_map(|it| it.layer.state_summary())
 }

@@ -1,0 +1,279 @@
+//! Completion and hover help for the text of a scenario, from the declarations of its fields.
+//!
+//! The text is usually incomplete while someone types, so this module follows only its brackets and field names.
+
+use std::collections::BTreeSet;
+use std::ops::Range;
+
+use crate::format::{FieldDoc, describe};
+use crate::registry::{Registry, RegistryEntry};
+use crate::syntax::tokens::{Token, Tokens};
+
+/// The path of the top-level struct.
+const ROOT: &str = "scenario";
+
+/// A name that is valid at some position.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Suggestion {
+    /// The name as written in a scenario.
+    pub name: String,
+    /// Whether the name is that of a field, which a colon follows.
+    pub is_field: bool,
+    /// The type and the default of a field, or the arguments of an option.
+    pub detail: String,
+    /// The documentation, as Markdown.
+    pub description: &'static str,
+}
+
+/// The declarations of the scenario language, for the protocols of one registry.
+pub struct LanguageService<'a> {
+    registry: &'a Registry,
+    docs: Vec<FieldDoc>,
+}
+
+/// A bracket that is open at the cursor.
+struct Scope<'t> {
+    bracket: u8,
+    /// The path of the struct, or of the field that holds the list or the map.
+    path: String,
+    /// The name of the current field.
+    field: Option<&'t str>,
+    /// The number of items before the current one.
+    position: usize,
+}
+
+impl<'a> LanguageService<'a> {
+    /// Collects the declarations.
+    #[must_use]
+    pub fn new(registry: &'a Registry) -> Self {
+        LanguageService {
+            registry,
+            docs: describe(registry.entries()),
+        }
+    }
+
+    /// Returns the byte range of the word at the byte offset `cursor`, and the names that can replace it.
+    #[must_use]
+    pub fn complete(&self, text: &str, cursor: usize) -> (Range<usize>, Vec<Suggestion>) {
+        let Some((before, after)) = text.split_at_checked(cursor) else {
+            return (0..0, Vec::new());
+        };
+        let is_word = |it: char| it.is_ascii_alphanumeric() || it == '_';
+        let word = before.trim_end_matches(is_word).len()
+            ..text.len() - after.trim_start_matches(is_word).len();
+        let mut suggestions = self.suggest(text, word.start).unwrap_or_default();
+        let mut seen = BTreeSet::new();
+        suggestions.retain(|it| seen.insert(it.name.clone()));
+        (word, suggestions)
+    }
+
+    /// Returns the byte range and the documentation of the name at the byte offset `cursor`.
+    #[must_use]
+    pub fn hover(&self, text: &str, cursor: usize) -> Option<(Range<usize>, Suggestion)> {
+        let (word, suggestions) = self.complete(text, cursor);
+        let found = suggestions
+            .into_iter()
+            .find(|it| it.name == text[word.clone()])?;
+        Some((word, found))
+    }
+
+    fn suggest(&self, text: &str, start: usize) -> Option<Vec<Suggestion>> {
+        // With a placeholder for the word, the last token shows whether the cursor is in a string or a comment.
+        let prefix = format!("{}x", &text[..start]);
+        let (token, _) = Tokens::new(&prefix)
+            .last()
+            .filter(|(_, range)| range.end == prefix.len())?;
+        let protocol = self.protocol(text, start);
+        let scope = self.scope(&prefix, protocol)?;
+        let path = self.value_path(&scope, protocol);
+        if token == Token::Quoted {
+            return matches!(&*path, "scenario.expect" | "scenario.expect_violation")
+                .then(|| self.assertion_names(protocol));
+        }
+        let mut suggestions = Vec::new();
+        if scope.bracket == b'(' && scope.field.is_none() {
+            suggestions.extend(
+                self.fields(&scope.path)
+                    .filter(|(_, doc)| !doc.positional)
+                    .map(|(name, doc)| Suggestion {
+                        name: name.to_owned(),
+                        is_field: true,
+                        description: doc.doc,
+                        detail: match doc.default.as_deref() {
+                            None => format!("{}; required", doc.kind),
+                            Some("") => format!("{}; optional", doc.kind),
+                            Some(value) => format!("{}; default {value}", doc.kind),
+                        },
+                    }),
+            );
+        }
+        for doc in self.docs.iter().filter(|it| it.path == path) {
+            let names = doc
+                .options
+                .iter()
+                .filter(|it| it.starts_with(char::is_alphabetic));
+            suggestions.extend(names.map(|name| self.describe_option(doc, name)));
+        }
+        Some(suggestions)
+    }
+
+    /// Returns the protocol that the text names last before `cursor`, or else first after it.
+    fn protocol(&self, text: &str, cursor: usize) -> Option<&'a RegistryEntry> {
+        let tokens: Vec<Range<usize>> = Tokens::new(text).map(|(_, range)| range).collect();
+        let named = tokens.windows(3).filter_map(|it| {
+            let [field, colon, value] = [0, 1, 2].map(|index| &text[it[index].clone()]);
+            let is_named = |entry: &&RegistryEntry| {
+                (field, value) == ("protocol", entry.info.name)
+                    || entry.info.shorthand.is_some_and(|it| it.field == field)
+            };
+            (colon == ":")
+                .then(|| Some((it[0].start, self.registry.entries().iter().find(is_named)?)))?
+        });
+        named
+            .min_by_key(|(at, _)| (*at > cursor, at.abs_diff(cursor)))
+            .map(|(_, entry)| entry)
+    }
+
+    /// Returns the innermost bracket that is open at the end of `text`.
+    fn scope<'t>(&self, text: &'t str, protocol: Option<&RegistryEntry>) -> Option<Scope<'t>> {
+        let (mut scopes, mut previous) = (Vec::<Scope<'t>>::new(), "");
+        for (token, range) in Tokens::new(text) {
+            let word = &text[range];
+            match (token, scopes.last_mut()) {
+                (Token::Open(bracket), outer) => {
+                    let path = match outer.map(|it| self.value_path(it, protocol)) {
+                        None => ROOT.to_owned(),
+                        Some(path) if previous.starts_with(char::is_uppercase) => {
+                            self.option_path(&path, previous)
+                        }
+                        Some(path) => path,
+                    };
+                    scopes.push(Scope {
+                        bracket,
+                        path,
+                        field: None,
+                        position: 0,
+                    });
+                }
+                (Token::Close(_), _) => _ = scopes.pop(),
+                (Token::Comma, Some(scope)) => {
+                    (scope.field, scope.position) = (None, scope.position + 1)
+                }
+                (Token::Word, Some(scope)) if word == ":" => scope.field = Some(previous),
+                _ => (),
+            }
+            previous = word;
+        }
+        scopes.pop()
+    }
+
+    /// Returns the path of the field that declares the current value of a scope. It is empty if there is none.
+    fn value_path(&self, scope: &Scope<'_>, protocol: Option<&RegistryEntry>) -> String {
+        let shorthand = protocol.and_then(|it| it.info.shorthand).map(|it| it.field);
+        let of_protocol = |field| {
+            format!(
+                "{ROOT}.protocol.{}.{field}",
+                protocol.map_or("", |it| it.info.name)
+            )
+        };
+        match (scope.bracket, &*scope.path, scope.field) {
+            (b'[' | b'{', ..) => scope.path.clone(),
+            (_, ROOT, Some("variants")) => ROOT.to_owned(),
+            (_, ROOT, Some(field)) if Some(field) == shorthand => of_protocol(field),
+            (_, "scenario.workload", Some("do")) => of_protocol("do"),
+            (_, path, field) => {
+                let mut fields = self.fields(path);
+                let found = match field {
+                    Some(field) => fields.find(|(name, _)| *name == field),
+                    None => fields.nth(scope.position).filter(|(_, doc)| {
+                        doc.positional
+                            || scope.position == 0
+                                && path
+                                    .rsplit('.')
+                                    .next()
+                                    .is_some_and(|it| it.starts_with(char::is_uppercase))
+                    }),
+                };
+                found.map(|(_, doc)| doc.path.clone()).unwrap_or_default()
+            }
+        }
+    }
+
+    /// Returns the path below which the arguments of an option are declared. A recursive type declares them only once.
+    fn option_path(&self, field: &str, option: &str) -> String {
+        let own = self.docs.iter().find(|it| it.path == field);
+        let alike = self.docs.iter().filter(|it| {
+            own.is_some_and(|own| {
+                own.has_same_options(it) || own.options == it.options && !it.options.is_empty()
+            })
+        });
+        let mut paths = own
+            .into_iter()
+            .chain(alike)
+            .map(|it| format!("{}.{option}", it.path));
+        paths
+            .find(|path| self.fields(path).next().is_some())
+            .unwrap_or_default()
+    }
+
+    /// Returns the fields of a struct or the arguments of an option, each with its name.
+    fn fields<'s>(&'s self, path: &'s str) -> impl Iterator<Item = (&'s str, &'s FieldDoc)> {
+        self.docs.iter().filter_map(move |doc| {
+            let name = doc.path.strip_prefix(path)?.strip_prefix('.')?;
+            // The operations of a protocol belong to the workload.
+            let is_operation = name == "do" && path.starts_with("scenario.protocol.");
+            (!name.contains('.') && !is_operation).then_some((name, doc))
+        })
+    }
+
+    fn describe_option(&self, field: &FieldDoc, name: &str) -> Suggestion {
+        let path = format!("{}.{name}", field.path);
+        let arguments: Vec<&str> = self.fields(&path).map(|(name, _)| name).collect();
+        let protocol = self
+            .registry
+            .entries()
+            .iter()
+            .find(|it| field.path == "scenario.protocol" && it.info.name == name);
+        Suggestion {
+            name: name.to_owned(),
+            is_field: false,
+            detail: if arguments.is_empty() {
+                String::new()
+            } else {
+                format!("({})", arguments.join(", "))
+            },
+            description: protocol
+                .map(|it| it.info.description)
+                .or(field.option_description(name))
+                .unwrap_or_default(),
+        }
+    }
+
+    /// Returns the properties and marks of a protocol, and all metrics.
+    fn assertion_names(&self, protocol: Option<&RegistryEntry>) -> Vec<Suggestion> {
+        let properties = protocol
+            .iter()
+            .flat_map(|it| &it.properties)
+            .map(|it| (it.name, "property", it.description));
+        let marks = protocol
+            .iter()
+            .flat_map(|it| it.marks.iter())
+            .chain(crate::marks::COMMON)
+            .map(|it| (it.name, "mark", it.description));
+        let metrics = self
+            .registry
+            .metrics()
+            .into_iter()
+            .map(|it| (it.name, "metric", it.description));
+        properties
+            .chain(marks)
+            .chain(metrics)
+            .map(|(name, kind, description)| Suggestion {
+                name: name.to_owned(),
+                is_field: false,
+                detail: kind.to_owned(),
+                description,
+            })
+            .collect()
+    }
+}

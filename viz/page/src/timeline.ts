@@ -1,0 +1,83 @@
+// The state of the whole system over time: the messages in flight and the summary of each node.
+
+import type { StateSummary } from "./data.ts";
+import { NONE, type Run } from "./run.ts";
+
+/** A message between two nodes, with the indexes of its send and of its receipt or loss. */
+export interface Flight {
+  from: number;
+  to: number;
+  send: number;
+  /** The event count if the message was still in flight at the end. */
+  end: number;
+  isLost: boolean;
+}
+
+/** A summary and the index of the event from which it holds. */
+export type Change = StateSummary & { event: number };
+
+/** Returns the number of leading indexes below `length` that satisfy a predicate. */
+export function partitionPoint(length: number, holds: (index: number) => boolean): number {
+  let [low, high] = [0, length];
+  while (low < high) {
+    const middle = (low + high) >> 1;
+    if (holds(middle)) low = middle + 1;
+    else high = middle;
+  }
+  return low;
+}
+
+/** The data of a run's animation. */
+export class Timeline {
+  readonly flights: Flight[] = [];
+  /** The changes of each node, in order. */
+  readonly changes: Change[][];
+  /** The names of the phases, in the order of their first occurrence. */
+  readonly phases: string[];
+  /** The median latency and the time of the last event, in nanoseconds. Both are positive. */
+  readonly latency: number;
+  readonly duration: number;
+
+  constructor(readonly run: Run) {
+    // An excerpt does not determine how many deliveries a node has made.
+    const summaries = run.metadata.summaries ?? (run.metadata.window && []);
+    this.changes = Array.from({ length: run.nodes }, () => []);
+    for (const [id, node, summary] of summaries ?? []) this.changes[node]?.push({ ...summary, event: run.indexOf(id) });
+    const sent = new Map<number, Flight>();
+    for (let event = 0; event < run.count; event++) {
+      const [kind, node, flight] = [run.kindOf(event), run.node[event], sent.get(run.msg[event])];
+      if (kind === "send" && run.peer[event] !== node && run.peer[event] !== NONE) {
+        const started = { from: node, to: run.peer[event], send: event, end: run.count, isLost: false };
+        sent.set(run.msg[event], started);
+        this.flights.push(started);
+      } else if (flight && (kind === "recv" || kind === "drop")) {
+        const outcome = { end: event, isLost: kind === "drop" };
+        // A duplicated message has several outcomes.
+        if (flight.end === run.count) Object.assign(flight, outcome);
+        else this.flights.push({ ...flight, ...outcome });
+      } else if (kind === "deliver" && !summaries) {
+        this.changes[node].push({ event, phase: "has delivered", detail: `${this.changes[node].length + 1} delivered` });
+      }
+    }
+    this.phases = [...new Set(summaries?.map(([, , { phase }]) => phase) ?? ["has delivered"])].filter(Boolean);
+    this.duration = run.at[run.count - 1] || 1;
+    const latencies = Float64Array.from(this.flights.filter((it) => !it.isLost && it.end < run.count), (it) => run.at[it.end] - run.at[it.send]).sort();
+    this.latency = latencies[latencies.length >> 1] || this.duration / 10;
+  }
+
+  /** Returns the last event at or before a time, or `NONE`. */
+  eventAt(time: number): number {
+    return partitionPoint(this.run.count, (event) => this.run.at[event] <= time) - 1;
+  }
+
+  /** Returns the time of an event. Indexes outside the run stand for its start and its end. */
+  timeOf(event: number): number {
+    return event < 0 ? 0 : this.run.at[event] ?? this.duration;
+  }
+
+  /** Returns the summary of a node after an event. */
+  summary(node: number, event: number): StateSummary | undefined {
+    const changes = this.changes[node];
+    return changes[partitionPoint(changes.length, (index) => changes[index].event <= event) - 1];
+  }
+}
