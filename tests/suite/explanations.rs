@@ -432,3 +432,14 @@ fn cited_causes_are_sufficient_and_not_redundant(max_events: u64) {
     }
     assert!(checked > 80 && edited > 50, "{checked} {edited}");
 }
+
+#[test]
+fn shows_an_unneeded_crash_that_the_affected_operation_triggered() {
+    let steps = explain(
+        r#"nodes: 3, protocol: Queue, faults: [Crash(node: 1, when: Mark("processing_failed", 1))],
+        workload: [(at: "0s", node: 2, do: Publish(poison: true))],
+        expect: ["eventually no_lost_message within 100ms"], stop: (at: "200ms", when: Never)"#,
+    );
+    assert_eq!(steps[0], "the failure needs no fault");
+    assert!(steps[2].contains("node 1 crashed"), "{steps:#?}");
+}

@@ -143,7 +143,9 @@ impl Explainer<'_> {
         events.extend(by_port);
         let mut steps = self.describe_causes(causes);
         if reduced.fingerprint != self.original.fingerprint {
-            let has_same_events = self.link_to_original(&trace, &mut events)?;
+            let original = self.repeat_original()?;
+            steps.extend(self.describe_triggered_faults(&original, causes));
+            let has_same_events = link_to_original(&original, &trace, &mut events);
             if !has_same_events || self.symptom(&reduced) != self.symptom(self.original) {
                 let faults = if causes.list.is_empty() {
                     "without faults"
@@ -198,12 +200,8 @@ impl Explainer<'_> {
         rerun_and_evaluate(self.scenario, Some(options), change)
     }
 
-    /// Replaces the event numbers of a rerun with those of the original run. Returns whether it has all of the events.
-    fn link_to_original(
-        &self,
-        trace: &Trace,
-        steps: &mut [ExplanationStep],
-    ) -> Result<bool, RunDivergence> {
+    /// Returns the trace of the original run, unless it is nondeterministic.
+    fn repeat_original(&self) -> Result<Trace, RunDivergence> {
         let repeated = self.record(|_| ());
         let fingerprints = [self.original.fingerprint, repeated.fingerprint];
         if fingerprints[0] != fingerprints[1] {
@@ -212,19 +210,26 @@ impl Explainer<'_> {
                 fingerprints,
             });
         }
-        let original = repeated.trace.unwrap_or_default();
-        for step in &mut *steps {
-            let counterpart = trace.get(step.event).and_then(|event| {
-                let later =
-                    &original.events[original.events.partition_point(|it| it.at < event.at)..];
-                later
-                    .iter()
-                    .take_while(|it| it.at == event.at)
-                    .find(|it| content(&original, it) == content(trace, event))
-            });
-            step.event = counterpart.map_or(0, |it| it.id);
+        Ok(repeated.trace.unwrap_or_default())
+    }
+
+    /// Describes the unneeded faults that the affected operation triggered. They may have preempted the mechanism that a
+    /// rerun shows, as when a message crashes every consumer that would otherwise retry it forever.
+    fn describe_triggered_faults(&self, original: &Trace, causes: &Causes) -> Vec<ExplanationStep> {
+        let focus = Focus::new(self.original, self.target);
+        let triggered = original.events.iter().filter(|event| {
+event.id <= focus.end && matches!(event.kind, Kind::Crash(fault) | Kind::Fault(fault) if causes.list.iter().all(|it| it.fault != fault))
+&& causal_chain(original, event.id).iter().any(|it| focus.is_mentioned(original, it))
+});
+        let step = |event: &TraceEvent| {
+            ExplanationStep::note(format!("  {}", self.describe_event(original, event)))
+                .caused_by(event.kind.fields().fault.and_then(|it| self.fault(it)))
+        };
+        let mut steps: Vec<_> = ends(triggered, 2, 2).into_iter().map(step).collect();
+        if !steps.is_empty() {
+            steps.insert(0, ExplanationStep::note("but this run may fail in another way, because the affected operation triggered these faults:"));
         }
-        Ok(steps.iter().all(|it| it.event > 0))
+        steps
     }
 
     fn fault(&self, number: u32) -> Option<&FaultReport> {
@@ -556,4 +561,19 @@ fn median(delay: &Delay) -> SimDuration {
     let mut samples: Vec<SimDuration> = (0..101).map(|lane| sampler.sample(draws, lane)).collect();
     samples.sort();
     samples[samples.len() / 2]
+}
+
+/// Replaces the event numbers of a rerun with those of the original run. Returns whether it has all of the events.
+fn link_to_original(original: &Trace, trace: &Trace, steps: &mut [ExplanationStep]) -> bool {
+    for step in &mut *steps {
+        let counterpart = trace.get(step.event).and_then(|event| {
+            let later = &original.events[original.events.partition_point(|it| it.at < event.at)..];
+            later
+                .iter()
+                .take_while(|it| it.at == event.at)
+                .find(|it| content(original, it) == content(trace, event))
+        });
+        step.event = counterpart.map_or(0, |it| it.id);
+    }
+    steps.iter().all(|it| it.event > 0)
 }
