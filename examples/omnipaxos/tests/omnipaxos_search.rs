@@ -26,13 +26,13 @@ fn search_finds_planted_bug() {
         .set("protocol.bug", "SkipsSync")
         .assert_fails()
         .text;
-    assert!(report.contains("had not synced"), "{report}");
+    assert!(report.contains("unsynced_writes_lost"), "{report}");
 }
 
 #[test]
 fn search_finds_delta_snapshot_bug() {
     let report = check("delta", "scenarios/cluster.ron").assert_fails().text;
-    assert!(report.contains("delta_snapshot`"), "{report}");
+    assert!(report.contains("a delta snapshot"), "{report}");
 }
 
 #[test]
