@@ -493,7 +493,7 @@ impl Command {
     }
 }
 
-/// Writes the documents of `--json` and `--junit` if the command ended without them, so that their readers can rely on them.
+/// Writes the documents of `--json` and `--junit` if the command ended without them, for example after an error.
 fn write_missing_documents(
     out: Console,
     command: &Command,

@@ -145,7 +145,7 @@ impl Data {
         extend(&mut self.program_order, other.program_order);
     }
 
-    /// Returns the content that other clients may see: the last read of each store. They must not mistake the writes for their own.
+    /// Returns the content that other clients may see: the last read of each store. Writes belong to one session, so they are omitted.
     #[must_use]
     pub fn shared(&self) -> Data {
         let is_last = |version: &Version| {

@@ -11,7 +11,7 @@ use kernel::time::SimTime;
 
 use super::selection::{Focus, effects};
 
-/// Returns a hash of what happened in an event, without its time, its numbers and the headers of links.
+/// Returns a hash of an event that ignores its time, its numbers and link headers.
 pub(super) fn content(trace: &Trace, event: &TraceEvent) -> u64 {
     let fields = event.kind.fields();
     let value = fields.text.map(|text| match trace.value(text) {

@@ -444,7 +444,7 @@ event.id <= focus.end && matches!(event.kind, Kind::Crash(fault) | Kind::Fault(f
         selection.events.into_iter().filter_map(step).collect()
     }
 
-    /// Describes how the `other` run avoids the failure, and selects what the failing run does at that point.
+    /// Describes how the `other` run avoids the failure, and selects the events of the failing run at that point.
     fn describe_difference(
         &self,
         failing: &Trace,

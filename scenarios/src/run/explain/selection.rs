@@ -73,7 +73,7 @@ impl<'a> Focus<'a> {
         self.end == u64::MAX
     }
 
-    /// Returns whether a reader who searches the trace for the affected operation's ID would find this event.
+    /// Returns whether the event's summary contains the ID of the affected operation.
     pub(super) fn is_mentioned(&self, trace: &Trace, event: &TraceEvent) -> bool {
         self.subject
             .zip(event.kind.fields().text)
