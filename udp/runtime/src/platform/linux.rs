@@ -1,5 +1,6 @@
 //! Linux-only optimizations and statistics. Each has a fallback in the parent module.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::io;
 use std::net::SocketAddr;
@@ -18,6 +19,9 @@ use socket2::Socket;
 
 /// The kernel's UDP socket tables for this thread's network namespace.
 const TABLES: [&str; 2] = ["/proc/thread-self/net/udp", "/proc/thread-self/net/udp6"];
+
+/// Maximum number of times that a socket table is read for one count.
+const TABLE_READS_MAX: usize = 40;
 
 /// Returns false if `STORMGLASS_PORTABLE` is set, which selects the portable fallbacks.
 pub(super) fn is_enabled() -> bool {
@@ -57,18 +61,30 @@ pub(super) fn tune_socket(socket: &Socket, address: SocketAddr) -> io::Result<()
 
 /// Sums the `drops` column of the kernel's socket tables over these sockets.
 pub(super) fn kernel_drops<'a>(sockets: impl Iterator<Item = &'a UdpSocket>) -> u64 {
-    let inodes: Vec<u64> = sockets
-        .filter_map(|socket| Some(rustix::fs::fstat(socket).ok()?.st_ino))
-        .collect();
-    let drops = |path| fs::read_to_string(path).map_or(0, |table| sum_drops(&table, &inodes));
-    TABLES.into_iter().map(drops).sum()
+    let inodes = sockets.filter_map(|socket| Some(rustix::fs::fstat(socket).ok()?.st_ino));
+    let tables = TABLES
+        .iter()
+        .cycle()
+        .take(TABLE_READS_MAX)
+        .filter_map(|path| fs::read_to_string(path).ok());
+    sum_drops(tables, inodes.collect())
 }
 
-fn sum_drops(table: &str, inodes: &[u64]) -> u64 {
-    let rows = table.lines().skip(1).filter_map(parse_row);
-    rows.filter(|(inode, _)| inodes.contains(inode))
-        .map(|(_, drops)| drops)
-        .sum()
+/// Reads tables until it has found every inode, and counts each inode once.
+///
+/// A table is not a snapshot: rows are repeated or skipped if any process opens or closes a socket while it is read.
+fn sum_drops(mut tables: impl Iterator<Item = String>, mut inodes: BTreeSet<u64>) -> u64 {
+    let mut sum = 0;
+    while !inodes.is_empty()
+        && let Some(table) = tables.next()
+    {
+        let rows = table
+            .lines()
+            .filter_map(parse_row)
+            .filter(|(inode, _)| inodes.remove(inode));
+        sum += rows.map(|(_, drops)| drops).sum::<u64>();
+    }
+    sum
 }
 
 /// Parses the inode and the drop count from one row of a socket table.
@@ -91,10 +107,26 @@ mod tests {
   311: 0100007F:9C43 00000000:0000 07 00000000:00000000 00:00000000 00000000     0        0 44163 2 00000000b6f4a2d3 100
 ";
 
+    fn sum(tables: &[&str], inodes: &[u64]) -> u64 {
+        sum_drops(
+            tables.iter().map(|it| it.to_string()),
+            inodes.iter().copied().collect(),
+        )
+    }
+
     #[test]
     fn sums_drops_of_own_sockets() {
-        assert_eq!(sum_drops(TABLE, &[44161, 44162]), 21);
-        assert_eq!(sum_drops(TABLE, &[1]), 0);
-        assert_eq!(sum_drops("", &[44161]), 0);
+        assert_eq!(sum(&[TABLE], &[44161, 44162]), 21);
+        assert_eq!(sum(&[TABLE], &[1]), 0);
+        assert_eq!(sum(&[""], &[44161]), 0);
+    }
+
+    #[test]
+    fn repeated_and_skipped_rows_count_once() {
+        assert_eq!(sum(&[&TABLE.repeat(2)], &[44161, 44162]), 21);
+        assert_eq!(
+            sum(&[&TABLE.replace("44162", "1"), TABLE], &[44161, 44162]),
+            21
+        );
     }
 }
