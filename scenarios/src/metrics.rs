@@ -153,7 +153,8 @@ fn subtract(quantity: &mut MeasuredValue, earlier: &MeasuredValue) {
         return;
     }
     match (quantity, earlier) {
-        (MeasuredValue::Count(count), MeasuredValue::Count(before)) => {
+        (MeasuredValue::Count(count), MeasuredValue::Count(before))
+        | (MeasuredValue::Failed(count), MeasuredValue::Failed(before)) => {
             *count = count.saturating_sub(*before)
         }
         (MeasuredValue::CountPerPair(pairs), MeasuredValue::CountPerPair(before)) => {
@@ -188,7 +189,7 @@ fn pending_last(mut measurements: Vec<Measurement>) -> Vec<Measurement> {
     measurements.sort_by_key(|it| {
         matches!(
             it.value,
-            MeasuredValue::Pending(_) | MeasuredValue::Abandoned(_)
+            MeasuredValue::Pending(_) | MeasuredValue::Abandoned(_) | MeasuredValue::Failed(_)
         )
     });
     measurements
@@ -315,7 +316,8 @@ impl Metrics {
             } => MetricValue::ratio(*numerator, *denominator),
             MeasuredValue::Durations(_)
             | MeasuredValue::Pending(_)
-            | MeasuredValue::Abandoned(_) => None,
+            | MeasuredValue::Abandoned(_)
+            | MeasuredValue::Failed(_) => None,
         }
     }
 
@@ -407,6 +409,15 @@ impl Metrics {
         self.measurements.iter().any(|it| {
             it.name == metric && matches!(it.value, MeasuredValue::RatioOverCorrect { .. })
         })
+    }
+
+    /// Returns the number of operations that a metric omits because they failed.
+    pub(crate) fn failed_operations(&self, metric: &str) -> u64 {
+        let counts = self.measurements.iter().map(|it| match it.value {
+            MeasuredValue::Failed(count) if it.name == metric => count,
+            _ => 0,
+        });
+        counts.sum()
     }
 
     /// Returns the number of unfinished operations that could change a value, and the values that result if all of them

@@ -142,7 +142,7 @@ fn describe_failure(scenario: &Scenario, run: &Run) -> String {
             report.push_str(&format!("    {}\n", violation.message));
         }
         for step in &assertion.explanation {
-            report.push_str(&format!("      {}\n", step.text));
+            report.push_str(&format!("      {step}\n"));
         }
     }
     report

@@ -52,7 +52,7 @@ fn failure_is_minimized_explained_and_kept_as_a_regression_test() {
     for expected in [
         "// Minimized scenario that violates: uniform_agreement",
         "wrote to disk: write ",
-        "unsynced_writes_lost",
+        "writes that were not synced",
     ] {
         assert!(message.contains(expected), "{message}");
     }

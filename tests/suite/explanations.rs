@@ -21,9 +21,9 @@ fn explain(fields: &str) -> Vec<String> {
                 reason.span.is_some(),
                 "{cause} should have a source location"
             );
-            format!("{} [{cause}]", reason.text)
+            format!("{reason} [{cause}]")
         }
-        None => reason.text.clone(),
+        None => reason.to_string(),
     };
     reasons.iter().map(line).collect()
 }

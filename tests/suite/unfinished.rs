@@ -214,3 +214,15 @@ fn calls_can_take_longer_than_the_run() {
             expect: ["success_ratio >= 0.99"], stop: (at: "2s", when: Never)"#,
     );
 }
+
+#[test]
+fn latency_bound_states_the_failed_operations_that_it_omits() {
+    let text = r#"Scenario(name: "t", services: {"api": (on: {"get": [Io("1ms")], "bad": [Fail(1.0)]})},
+        workload: [(every: "100ms", count: 30, do: Call("api.get")), (every: "100ms", from: "1050ms", count: 14, do: Call("api.bad"))],
+        expect: ["max(call_latency) < 1s", "max(call_latency) after 2s < 1s", "max(call_latency) before 950ms < 1s"])"#;
+    let run = execute(&parse(builtin_registry(), text));
+    let [all, late, early] = [0, 1, 2].map(|index| &run.assertions[index].detail);
+    assert!(all.ends_with("not counting 14 failed operations"), "{all}");
+    assert!(late.ends_with("not counting 4 failed operations"), "{late}");
+    assert!(early.ends_with("< 1s"), "{early}");
+}

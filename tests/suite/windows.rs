@@ -56,10 +56,10 @@ fn stale_read_report_names_missed_write() {
     faults: [Partition(groups: [[0, 1], [2, 3, 4]], at: \"100ms\", until: \"2s\")],
     expect: [\"always linearizability\"])",
     );
-    let explanation: Vec<&str> = stale.assertions[0]
+    let explanation: Vec<String> = stale.assertions[0]
         .explanation
         .iter()
-        .map(|it| &*it.text)
+        .map(ToString::to_string)
         .collect();
     let mentions = |phrases: &[&str]| {
         explanation

@@ -399,7 +399,7 @@ impl RunReport<'_> {
         first: bool,
     ) -> std::fmt::Result {
         let prefix = if first { "why" } else { "   " };
-        write!(text, "        {prefix}  {}", reason.text)?;
+        write!(text, "        {prefix}  {reason}")?;
         let line = reason
             .span
             .map(|position| format!("line {}", self.sources.line(position)));

@@ -2,7 +2,8 @@
 
 use std::path::Path;
 
-use scenarios::run::{AssertionResult, Run, Verdict};
+use kernel::time::SimTime;
+use scenarios::run::{AssertionResult, ExplanationStep, Run, Verdict};
 use scenarios::storage::run_directory;
 use serde::Deserialize;
 
@@ -45,7 +46,11 @@ pub fn violations_at_event(root: &Path, run: &str, event: u64) -> String {
             let source: Vec<String> = step.cause.into_iter().chain(line).collect();
             text += format!(
                 "        {prefix}  {}       {}",
-                step.text,
+                ExplanationStep {
+                    at: step.at_ns.map(SimTime::from_nanos),
+                    is_nested: step.nested,
+                    ..ExplanationStep::note(step.text)
+                },
                 source.join(", ")
             )
             .trim_end();
@@ -152,6 +157,8 @@ struct SavedViolation {
 #[derive(Deserialize)]
 struct SavedStep {
     event: Option<u64>,
+    at_ns: Option<u64>,
+    nested: bool,
     text: String,
     cause: Option<String>,
     line: Option<u64>,

@@ -26,7 +26,7 @@ fn search_finds_planted_bug() {
         .set("protocol.bug", "SkipsSync")
         .assert_fails()
         .text;
-    assert!(report.contains("unsynced_writes_lost"), "{report}");
+    assert!(report.contains("writes that were not synced"), "{report}");
 }
 
 #[test]

@@ -21,7 +21,7 @@ fn sending_before_syncing_is_found() {
         .variant("planted-bug")
         .assert_fails()
         .text;
-    assert!(report.contains("unsynced_writes_lost"), "{report}");
+    assert!(report.contains("writes that were not synced"), "{report}");
 }
 
 #[test]

@@ -9,7 +9,7 @@ use super::breakdown;
 use super::cluster::property_assertions;
 use super::plan::FaultWording;
 use super::time_series::TimeSeries;
-use super::{Causes, FaultReport};
+use super::{Causes, ExplanationStep};
 use super::{Verdict, format_instant};
 use crate::confidentiality;
 use crate::format::{
@@ -85,39 +85,6 @@ pub struct AssertionResult {
     pub explanation: Vec<ExplanationStep>,
     /// The location of the assertion in the scenario file.
     pub span: SourceSpan,
-}
-
-/// One step of an explanation.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ExplanationStep {
-    /// The number of the event that this step describes, or 0 if it describes no particular event.
-    pub event: u64,
-    /// The description of the step.
-    pub text: String,
-    /// The part of the scenario that caused the step, such as `faults[0]`.
-    pub cause: Option<String>,
-    /// The location of `cause` in the scenario file.
-    pub span: Option<SourceSpan>,
-}
-
-impl ExplanationStep {
-    /// Returns a step that refers to no event.
-    pub(super) fn note(text: impl Into<String>) -> ExplanationStep {
-        ExplanationStep {
-            event: 0,
-            text: text.into(),
-            cause: None,
-            span: None,
-        }
-    }
-
-    pub(super) fn caused_by(self, fault: Option<&FaultReport>) -> ExplanationStep {
-        ExplanationStep {
-            cause: fault.map(|it| it.id.clone()),
-            span: fault.and_then(|it| it.span),
-            ..self
-        }
-    }
 }
 
 impl AssertionResult {
@@ -235,6 +202,7 @@ pub(super) fn evaluate(
                             pluralize(count, "unfinished operation")
                         );
                     }
+                    note_failed_operations(&mut result, &metrics);
                     // After a workload has ended, the end of the run is a deadline. Under load, the last requests had no time.
                     if result.is_violation()
                         && until.is_none()
@@ -297,6 +265,15 @@ pub(super) fn evaluate(
             }
         })
         .collect()
+}
+
+/// States that a bound on a duration holds only for the operations that succeeded.
+fn note_failed_operations(result: &mut AssertionResult, metrics: &Metrics) {
+    if let (AssertionStatus::Held, count @ 1..) =
+        (result.status, metrics.failed_operations(&result.subject))
+    {
+        result.detail += &format!(", not counting {}", pluralize(count, "failed operation"));
+    }
 }
 
 /// If a mark occurred too often, makes its last occurrence in the window the violating event.
@@ -775,6 +752,7 @@ pub(super) fn check_drained(assertion: &Assertion, metrics: &Metrics) -> Option<
             .explanation
             .extend(breakdown::break_down_shortfall(metrics, &expr.metric));
     }
+    note_failed_operations(&mut result, metrics);
     (!range.any(|it| may_differ(value, it, comparison, bound))).then_some(result)
 }
 

@@ -10,6 +10,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use engine::sim::{
     Action, ChannelModel, Fault, Loss, MessageFault, MessageFaultFilter, Setup, StopReason,
 };
+use kernel::property::ViolationKind;
 use kernel::random::Probability;
 use kernel::time::SimTime;
 
@@ -89,6 +90,11 @@ impl Target {
             Target::Assertion(index) => run.assertions.get(index),
             Target::Panic => None,
         }
+    }
+
+    /// Returns the kind of the violation in `run`, if a property is violated.
+    pub(super) fn kind(self, run: &Run) -> Option<ViolationKind> {
+        Some(self.result(run)?.violation.as_ref()?.kind)
     }
 
     /// Returns whether `rerun` fails in the same way as `original`.

@@ -38,7 +38,7 @@ use crate::format::{FaultTolerance, Scenario, SourceSpan, TraceLevel as Level};
 use crate::metrics::Metrics;
 
 pub use crate::engine_builder::{EncodedObservation, Keys, RecordedObservation, SharedHistory};
-pub use assertions::{AssertionResult, AssertionStatus, ExplanationStep};
+pub use assertions::{AssertionResult, AssertionStatus};
 pub(crate) use causes::channels;
 pub use causes::{Cause, Causes, MessageKey, Minimality, Occurrence, run_with_only};
 pub use cluster::keys_from_seed;
@@ -46,6 +46,7 @@ use cluster::{RecordingOptions, build_cluster, enable_recording};
 pub(crate) use cluster::{may_duplicate, property_assertions};
 pub use distributed::{DistributedRun, PartRun};
 pub use excerpt::{Excerpt, excerpt};
+pub use explain::ExplanationStep;
 use plan::LatencyMode;
 pub use plan::PartitionLayout;
 pub use playback::{Playback, StateChange, StatusChange, playback};

@@ -182,7 +182,7 @@ fn assertion_to_json(sources: &Sources, result: &AssertionResult) -> Value {
 
 fn reason_to_json(sources: &Sources, reason: &ExplanationStep) -> Value {
     let event = (reason.event > 0).then_some(reason.event);
-    json!({ "event": event, "text": reason.text, "cause": reason.cause, "line": reason.span.map(|span| sources.line(span)) })
+    json!({ "event": event, "at_ns": reason.at.map(|it| it.as_nanos()), "nested": reason.is_nested, "text": reason.text, "cause": reason.cause, "line": reason.span.map(|span| sources.line(span)) })
 }
 
 /// Converts a parameter to JSON, as a number if it is numeric.

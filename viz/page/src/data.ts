@@ -49,7 +49,7 @@ export interface Violation {
   since_event: number;
   since_ns: number;
   nodes: number[];
-  explanation: { event: number | null; text: string; cause: string | null; line: number | null }[];
+  explanation: { event: number | null; at_ns: number | null; text: string; cause: string | null; line: number | null }[];
 }
 
 /** All data of a run except its events. */

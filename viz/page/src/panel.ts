@@ -105,11 +105,11 @@ function renderViolation(run: Run, assertion: AssertionResult, actions: Actions)
   const { violation } = assertion;
   const steps = (violation?.explanation ?? assertion.explanation ?? []).map((reason) => {
     const event = reason.event === null ? NONE : run.indexOf(reason.event);
-    const [, time, text] = /^ *([\d.]+m?s)  (.*)$/s.exec(reason.text) ?? ["", "", reason.text];
+    const [time, text] = [reason.at_ns === null ? "" : formatMs(reason.at_ns), reason.text];
     // Background network behavior is rarely the root cause.
     const isFault = reason.cause !== null && !reason.cause.startsWith("network");
     const blame = [reason.cause, reason.line && `line ${reason.line}`].filter(Boolean).join(", ");
-    const content = [el("span", { class: "time" }, time.replace("ms", "")), el("span", { class: isFault ? "blamed" : "" }, text, ...(blame ? [el("small", {}, ` ${blame}`)] : []))];
+    const content = [el("span", { class: "time" }, time), el("span", { class: isFault ? "blamed" : "" }, text, ...(blame ? [el("small", {}, ` ${blame}`)] : []))];
     return event === NONE ? el("li", {}, el("div", {}, ...content))
       : el("li", {}, el("button", { type: "button", on: { click: () => actions.select(event) } }, ...content));
   });

@@ -30,7 +30,7 @@ const RESULT: Partial<Result> = {
     as_expected: false, detail: HOSTILE, line: 3,
     violation: {
       message: `node 1 delivered; node 2 did not ${HOSTILE}`, since_event: 6, since_ns: 3 * MS, nodes: [2],
-      explanation: [{ event: 4, text: "1.000ms  node 0 crashed", cause: "faults[0]", line: 9 }],
+      explanation: [{ event: 4, at_ns: MS, text: "node 0 crashed", cause: "faults[0]", line: 9 }],
     },
   }],
 };

@@ -5,6 +5,7 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::fmt::Display;
+use core::hash::{Hash, Hasher};
 
 use kernel::id::NodeId;
 use kernel::property::{CheckResult, Description, Ignored, Moment, Violation};
@@ -71,6 +72,18 @@ struct Call<K> {
     in_flight: bool,
     /// The time at which the call ended. Until the call ends, this is its start time.
     last: Ignored<Moment>,
+    search_memory: SearchMemory,
+}
+
+/// The memory that the search will need for a retained call. The engine estimates the size of a checker from the bytes
+/// that it hashes, and the search is not part of the checker's state.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct SearchMemory;
+
+impl Hash for SearchMemory {
+    fn hash<H: Hasher>(&self, hasher: &mut H) {
+        hasher.write(&[0; 112]);
+    }
 }
 
 /// The identity of a call.
@@ -171,6 +184,7 @@ impl<S: SequentialSpec, K: CallKey> OnlineChecker<S, K> {
             key,
             in_flight,
             last: Ignored(moment),
+            search_memory: SearchMemory,
         });
         object.history.push(Operation {
             request: request.clone(),

@@ -12,9 +12,9 @@ use super::bug::Bug;
 #[settings(validate = Self::validate)]
 #[marks(
     election = "a node's election timeout fired and it became a candidate",
-    leader_elected = "a candidate received votes from a majority and became the leader",
+    leader_elected = "a candidate became the leader",
     quorum_lost = "the leader lost contact with a majority and stepped down",
-    log_conflict = "a follower replaced entries that conflict with the leader's log",
+    log_conflict = "a follower deleted entries from the end of its log",
     snapshot_installed = "a follower installed a snapshot because the leader had compacted the entries that it needed",
     change_postponed = "the leader postponed a membership change",
     raft_message_rejected = "a node received an unexpected message"

@@ -110,6 +110,7 @@ fn epidemic(outcome: &SimOutcome, nodes: u32) -> Epidemic {
                 MeasuredValue::Durations(_)
                 | MeasuredValue::Pending(_)
                 | MeasuredValue::Abandoned(_)
+                | MeasuredValue::Failed(_)
                 | MeasuredValue::CountPerPair(_),
             )
             | None => 0.0,

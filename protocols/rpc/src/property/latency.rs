@@ -1,7 +1,7 @@
 //! The latency metric of remote calls.
 
 use kernel::property::{
-    CheckResult, Metric, Moment, Observation, Property, RunEnd, Stopwatch, Violation,
+    CheckResult, Measurement, Metric, Moment, Observation, Property, RunEnd, Stopwatch, Violation,
 };
 
 use super::observer::{Observer, RpcObservation};
@@ -18,6 +18,7 @@ use crate::service::Service;
 pub struct Latency {
     observer: Observer,
     calls: Stopwatch<IdempotencyKey>,
+    failed: u64,
 }
 
 impl Latency {
@@ -40,6 +41,7 @@ impl<S: Service> Property<Rpc<S>> for Latency {
                 if let CallOutcome::Success(_) = outcome {
                     self.calls.stop(&key, moment);
                 } else {
+                    self.failed += u64::from(self.calls.is_running(&key));
                     self.calls.cancel(&key);
                 }
             }
@@ -55,7 +57,9 @@ impl<S: Service> Property<Rpc<S>> for Latency {
     }
 
     fn finish(&mut self, end: &RunEnd) -> CheckResult {
-        CheckResult::Measured(self.calls.measurements("call_latency", end))
+        let mut measurements = self.calls.measurements("call_latency", end);
+        measurements.extend(Measurement::failed("call_latency", self.failed));
+        CheckResult::Measured(measurements)
     }
 }
 

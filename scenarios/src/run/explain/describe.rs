@@ -57,6 +57,7 @@ pub(super) fn event(scenario: &Scenario, trace: &Trace, event: &TraceEvent) -> S
             .entry
             .marks
             .iter()
+            .chain(crate::marks::COMMON)
             .find(|it| it.name == text && !it.description.is_empty())
         {
             Some(mark) => format!("on node {node}, {}", mark.description),

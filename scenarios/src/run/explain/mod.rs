@@ -8,6 +8,7 @@ mod comparison;
 mod describe;
 mod port;
 mod selection;
+mod step;
 
 use std::collections::BTreeSet;
 
@@ -22,12 +23,13 @@ use kernel::time::{SimDuration, SimTime};
 use super::causes::{self, Cause, Causes, Minimality, Occurrence, Target, keep_only};
 use super::cluster::RecordingOptions;
 use super::{
-    AssertionStatus, ExplanationStep, FaultReport, RECORDED_FULL_MAX, RECORDED_MAX, Run,
-    RunDivergence, Verdict, format_instant, plan, rerun_and_evaluate,
+    AssertionStatus, FaultReport, RECORDED_FULL_MAX, RECORDED_MAX, Run, RunDivergence, Verdict,
+    format_instant, plan, rerun_and_evaluate,
 };
 use crate::format::{Scenario, Timing};
 use comparison::{Comparison, content};
 use selection::{Focus, Selection, ends, is_implied};
+pub use step::ExplanationStep;
 
 /// Estimated memory per recorded event in bytes: the event and its text in two runs, and their comparison.
 const BYTES_PER_EVENT: u64 = 500;
@@ -59,7 +61,7 @@ pub(super) fn explain(scenario: &Scenario, run: &mut Run, can_repeat: bool) {
                 return;
             }
         };
-        steps.dedup_by(|a, b| a.text == b.text && a.cause == b.cause);
+        steps.dedup_by(|a, b| a.at == b.at && a.text == b.text && a.cause == b.cause);
         steps
             .iter_mut()
             .for_each(|it| it.text = scenario.names.substitute(&it.text));
@@ -120,9 +122,19 @@ impl Explainer<'_> {
         }
         let mut selection = Selection::new(scenario, &trace, &focus);
         let mut alternatives = Vec::new();
+        let mut steps = self.describe_causes(causes);
         for (phrase, change) in self.counterfactuals(causes) {
             let other = self.record(change);
-            if !target.recurs(&reduced, &other) {
+            if target.recurs(&reduced, &other) {
+                continue;
+            }
+            // Such a cause only determines which operation is affected, so the runs' difference does not explain the failure.
+            if target.kind(&other).is_some() && target.kind(&other) == target.kind(&reduced) {
+                steps.push(ExplanationStep::note(format!(
+                    "but the same kind of violation also occurs {phrase}: {}",
+                    self.symptom(&other)
+                )));
+            } else {
                 alternatives.push(ExplanationStep::note(format!(
                     "{phrase}, {}",
                     self.outcome(&other)
@@ -141,22 +153,20 @@ impl Explainer<'_> {
         }
         let mut events = self.describe_events(&trace, selection);
         events.extend(by_port);
-        let mut steps = self.describe_causes(causes);
         if reduced.fingerprint != self.original.fingerprint {
             let original = self.repeat_original()?;
             steps.extend(self.describe_triggered_faults(&original, causes));
-            let has_same_events = link_to_original(&original, &trace, &mut events);
-            if !has_same_events || self.symptom(&reduced) != self.symptom(self.original) {
-                let faults = if causes.list.is_empty() {
-                    "without faults"
-                } else {
-                    "with only these causes"
-                };
-                steps.push(ExplanationStep::note(format!(
-                    "these steps are from a rerun {faults}, in which {}",
-                    self.symptom(&reduced)
-                )));
+            link_to_original(&original, &trace, &mut events);
+            let faults = if causes.list.is_empty() {
+                "without faults"
+            } else {
+                "with only these causes"
+            };
+            let mut note = format!("these steps are from a rerun {faults}");
+            if self.symptom(&reduced) != self.symptom(self.original) {
+                note += &format!(", in which {}", self.symptom(&reduced));
             }
+            steps.push(ExplanationStep::note(note));
         }
         steps.extend(events);
         if !is_recorded {
@@ -222,7 +232,7 @@ event.id <= focus.end && matches!(event.kind, Kind::Crash(fault) | Kind::Fault(f
 && causal_chain(original, event.id).iter().any(|it| focus.is_mentioned(original, it))
 });
         let step = |event: &TraceEvent| {
-            ExplanationStep::note(format!("  {}", self.describe_event(original, event)))
+            self.describe_event(original, event, "")
                 .caused_by(event.kind.fields().fault.and_then(|it| self.fault(it)))
         };
         let mut steps: Vec<_> = ends(triggered, 2, 2).into_iter().map(step).collect();
@@ -418,12 +428,13 @@ event.id <= focus.end && matches!(event.kind, Kind::Crash(fault) | Kind::Fault(f
         }
     }
 
-    fn describe_event(&self, trace: &Trace, event: &TraceEvent) -> String {
-        format!(
-            "{}  {}",
-            format_instant(event.at),
-            describe::event(self.scenario, trace, event)
-        )
+    /// Returns a nested step, which is not linked to an event of the original run.
+    fn describe_event(&self, trace: &Trace, event: &TraceEvent, suffix: &str) -> ExplanationStep {
+        ExplanationStep {
+            at: Some(event.at),
+            is_nested: true,
+            ..ExplanationStep::note(describe::event(self.scenario, trace, event) + suffix)
+        }
     }
 
     fn describe_events(&self, trace: &Trace, mut selection: Selection<'_>) -> Vec<ExplanationStep> {
@@ -437,7 +448,8 @@ event.id <= focus.end && matches!(event.kind, Kind::Crash(fault) | Kind::Fault(f
             };
             let step = ExplanationStep {
                 event: id,
-                ..ExplanationStep::note(self.describe_event(trace, event) + &repeats)
+                is_nested: false,
+                ..self.describe_event(trace, event, &repeats)
             };
             Some(step.caused_by(event.kind.fields().fault.and_then(|it| self.fault(it))))
         };
@@ -474,7 +486,7 @@ event.id <= focus.end && matches!(event.kind, Kind::Crash(fault) | Kind::Fault(f
                 ),
                 None => " (the runs differ here)".to_owned(),
             };
-            ExplanationStep::note(format!("  {}{suffix}", self.describe_event(other, event)))
+            self.describe_event(other, event, &suffix)
         };
         ends(steps, 1, 2).into_iter().map(describe).collect()
     }
@@ -563,9 +575,9 @@ fn median(delay: &Delay) -> SimDuration {
     samples[samples.len() / 2]
 }
 
-/// Replaces the event numbers of a rerun with those of the original run. Returns whether it has all of the events.
-fn link_to_original(original: &Trace, trace: &Trace, steps: &mut [ExplanationStep]) -> bool {
-    for step in &mut *steps {
+/// Replaces the event numbers of a rerun with those of the original run.
+fn link_to_original(original: &Trace, trace: &Trace, steps: &mut [ExplanationStep]) {
+    for step in steps {
         let counterpart = trace.get(step.event).and_then(|event| {
             let later = &original.events[original.events.partition_point(|it| it.at < event.at)..];
             later
@@ -575,5 +587,4 @@ fn link_to_original(original: &Trace, trace: &Trace, steps: &mut [ExplanationSte
         });
         step.event = counterpart.map_or(0, |it| it.id);
     }
-    steps.iter().all(|it| it.event > 0)
 }

@@ -19,6 +19,9 @@ const STEPS_TARGET: usize = 20;
 /// The number of steps of the affected operation that make a partial history unnecessary.
 const OPERATION_STEPS: usize = 7;
 
+/// The size up to which the explanation of an unmet obligation shows the whole workload.
+const REQUESTS_MAX: usize = 5;
+
 /// The events and nodes that a failure refers to. An event number of 0 stands for no event.
 #[derive(Default)]
 pub(super) struct Focus<'a> {
@@ -368,6 +371,16 @@ impl<'a> Selection<'a> {
         let is_new = |it: &&TraceEvent| {
             is_step(it) && !is_acknowledgment(it) && !shown.contains(&content(trace, it))
         };
+        // Operations that block each other, as in a deadlock, have no causal link.
+        if focus.is_liveness() {
+            let requests = self
+                .past
+                .iter()
+                .filter(|it| matches!(it.kind, Kind::Request(_)));
+            if requests.clone().count() <= REQUESTS_MAX {
+                self.add(requests);
+            }
+        }
         let history = if focus.is_liveness() {
             self.consequences(anchor)
         } else {

@@ -185,6 +185,8 @@ pub enum MeasuredValue {
     Pending(Histogram),
     /// The ages at which operations were abandoned. See [`Measurement::abandoned`].
     Abandoned(Histogram),
+    /// The number of operations that have no sample because they failed. See [`Measurement::failed`].
+    Failed(u64),
 }
 
 impl Measurement {
@@ -231,6 +233,15 @@ impl Measurement {
         (ages.count() > 0).then(|| Measurement {
             name,
             value: MeasuredValue::Abandoned(ages.clone()),
+        })
+    }
+
+    /// Returns the number of failed operations that the histogram `name` omits, which reports then mention.
+    #[must_use]
+    pub fn failed(name: &'static str, count: u64) -> Option<Measurement> {
+        (count > 0).then_some(Measurement {
+            name,
+            value: MeasuredValue::Failed(count),
         })
     }
 

@@ -299,6 +299,10 @@ fn measure(history: &History, end: &RunEnd) -> Result<CheckResult, Violation> {
         latencies.count(),
         history.completed().count() as u64,
     ));
+    measurements.extend(Measurement::failed(
+        "operation_latency",
+        history.completed().count() as u64 - latencies.count(),
+    ));
     let pending = history
         .calls
         .iter()

@@ -105,7 +105,17 @@ impl Property<SharedMemory> for SequentialConsistency {
             "node {} read {value} from address {address}, and no interleaving explains this and the earlier reads",
             node.0
         );
-        CheckResult::Violated(Violation::new(moment.0, &[node], message).with_kind("illegal_read"))
+        let last_of_others = |is_match: &dyn Fn(&Operation) -> bool| {
+            let mut earlier = self.completions[..index].iter();
+            earlier
+                .rfind(|(other, it, _)| *other != node && is_match(it))
+                .map(|(.., moment)| moment.0)
+        };
+        CheckResult::Violated(Violation {
+            conflicts_with: last_of_others(&|it| !it.is_write),
+            origin: last_of_others(&|it| it.is_write && it.address == address),
+            ..Violation::new(moment.0, &[node], message).with_kind("illegal_read")
+        })
     }
 }
 

@@ -188,6 +188,8 @@ pub struct Telemetry {
     /// The unfinished calls of clients outside the scope, which may yet lead to a call inside it.
     upstream: BTreeSet<IdempotencyKey>,
     abandoned: Histogram,
+    /// The number of failed calls that the durations omit.
+    failed: u64,
     /// The polls that started after the workload had ended.
     late_polls: BTreeSet<IdempotencyKey>,
     poll_delay: PollDelay,
@@ -210,6 +212,7 @@ impl Telemetry {
             pending: BTreeMap::new(),
             upstream: BTreeSet::new(),
             abandoned: Histogram::new(),
+            failed: 0,
             late_polls: BTreeSet::new(),
             poll_delay: PollDelay::default(),
         })
@@ -232,6 +235,7 @@ impl Telemetry {
             "attempts" => self.add(span.attempts, 1),
             "success_ratio" | "throughput" => self.add(is_success, 1),
             "call_latency" if is_success => self.add_duration(span.total, now),
+            "call_latency" => self.failed += 1,
             "first_message_latency" => {
                 if let Some(latency) = span.first_message {
                     self.add_duration(latency, now);
@@ -476,6 +480,7 @@ impl Property<ServiceGraph> for Telemetry {
                 .into_iter()
                 .chain(Measurement::pending(name, starts, end))
                 .chain(abandoned)
+                .chain(Measurement::failed(name, self.failed))
                 .collect(),
         )
     }
