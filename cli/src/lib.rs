@@ -68,7 +68,7 @@ pub mod property {
     pub use kernel::histogram::Histogram;
     pub use kernel::invariant::{Invariant, NodeView};
     pub use kernel::overlay::Overlay;
-    pub use kernel::port_spec::{Explainer, ViolatedBound};
+    pub use kernel::port_spec::{Explainer, RequestSpan, ViolatedBound};
     pub use kernel::property::{
         Adapted, CheckResult, Checker, Context, Description, Disruptions, Exempt, FailurePattern,
         Ignored, MeasuredValue, Measurement, Metric, MetricKind, MetricUnit, Moment, Obligation,

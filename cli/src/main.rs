@@ -2,8 +2,6 @@
 
 #![forbid(unsafe_code)]
 
-mod library;
-
 use stormglass::Registry;
 
 fn main() {

@@ -432,7 +432,7 @@ See also:
     #[command(arg_required_else_help = true)]
     #[command(name = "check-history")]
     CheckHistory(CheckHistoryArgs),
-    /// Write an HTML page: the trace viewer for a run, or the charts of sweeps
+    /// Write the trace viewer of a run or the charts of sweeps as HTML, or serve the playground
     View(ViewArgs),
     /// Find the first event at which two runs diverge
     #[command(arg_required_else_help = true)]
@@ -488,6 +488,7 @@ impl Command {
             #[cfg(feature = "external")]
             Command::Maelstrom(_) => true,
             Command::Check(args) => args.shrink.is_none(),
+            Command::View(args) => matches!(args.live, Some(Some(_))),
             _ => false,
         }
     }
@@ -525,7 +526,9 @@ fn stored_runs(command: &Command) -> Vec<(&Path, &str)> {
         Command::Trace(args) => (&args.runs_dir, vec![&args.run]),
         Command::Export(args) => (&args.runs, vec![&args.run]),
         Command::Diff(args) => (&args.runs_dir, vec![&args.first, &args.second]),
-        Command::View(args) => (&args.runs, args.run.iter().map(String::as_str).collect()),
+        Command::View(args) if args.live.is_none() => {
+            (&args.runs, args.run.iter().map(String::as_str).collect())
+        }
         Command::Explore(args) => (
             &args.runs_dir,
             args.from.iter().map(|(run, _)| run.as_str()).collect(),

@@ -4,7 +4,7 @@ use std::fs;
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
-use scenarios::format::{Sources, closest_match};
+use scenarios::format::closest_match;
 use scenarios::library::LibraryFile;
 use scenarios::registry::Registry;
 
@@ -47,17 +47,6 @@ pub fn find_in_library<'a>(registry: &'a Registry, path: &Path) -> Option<&'a Li
         .library()
         .iter()
         .find(|file| file.matches_name(name))
-}
-
-/// Returns the data files of the built-in scenarios.
-pub fn library_sources(registry: &Registry) -> Sources {
-    let mut sources = Sources::new();
-    sources.allows_bundled_programs = registry.allows_bundled_programs;
-    let files = registry.library().iter();
-    for data_file in files.filter(|file| file.scenario_name().is_none()) {
-        sources.add(data_file.path, data_file.text);
-    }
-    sources
 }
 
 /// Returns the message for paths that contain no scenario.

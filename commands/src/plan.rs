@@ -95,7 +95,7 @@ pub fn plan_runs_in_ci(
     override_args: &OverrideArgs,
     ci: &CiArgs,
 ) -> Result<(Sources, Vec<PlannedRun>), Error> {
-    let mut sources = files::library_sources(registry);
+    let mut sources = registry.sources();
     let (mut planned, mut errors) = (Vec::new(), Vec::new());
     let paths = files::find_scenario_files(registry, files)?;
     let overrides = register_overrides(&mut sources, override_args);

@@ -95,10 +95,26 @@ pub struct RequestedProperty {
 pub enum NodeScope {
     /// All nodes.
     All,
+    /// No node, so the property is not checked.
+    None,
     /// The listed nodes, in ascending order.
     Only(Vec<NodeId>),
     /// Any sufficiently large subset of the nodes. Holds the minimum size, in thousandths of the cluster size.
     Most(u32),
+}
+
+/// The checker for [`NodeScope::None`].
+#[derive(Clone, Hash)]
+struct Unchecked;
+
+impl<P: Port> Property<P> for Unchecked {
+    fn observe(&mut self, _: Moment, _: &Observation<'_, P>) -> Result<(), Violation> {
+        Ok(())
+    }
+
+    fn finish(&mut self, _: &RunEnd) -> CheckResult {
+        CheckResult::NotExercised
+    }
 }
 
 /// The layers between a protocol and the network.
@@ -291,6 +307,7 @@ impl MonitorConfig {
             Monitor::Port(
                 match scope {
                     NodeScope::All => property,
+                    NodeScope::None => Box::new(Unchecked),
                     NodeScope::Most(permille) => {
                         let nodes = u64::from(overlay.nodes());
                         let max_exempt = nodes * u64::from(1_000 - permille) / 1_000;

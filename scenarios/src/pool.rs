@@ -15,6 +15,11 @@ pub(crate) fn run_in_order<T: Send, W: FnMut(u64) -> T>(
     new_worker: impl Fn() -> W + Sync,
     mut consume: impl FnMut(T) -> ControlFlow<()>,
 ) {
+    // WebAssembly has no threads.
+    if cfg!(target_family = "wasm") {
+        let _ = (0..task_count).map(new_worker()).try_for_each(consume);
+        return;
+    }
     let (next, stop) = (AtomicU64::new(0), AtomicBool::new(false));
     let (sender, receiver) = channel();
     let workers_max = usize::try_from(task_count).unwrap_or(usize::MAX).max(1);

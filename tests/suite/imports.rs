@@ -104,9 +104,10 @@ fn crates_depend_only_on_lower_layers() {
     check("udp/runtime", "kernel engine base");
     check("udp/cluster", "kernel engine base scenarios udp");
     check("viz", "kernel engine stats");
+    check("playground/backend", "kernel engine scenarios viz");
     check(
         "commands",
-        "kernel engine stats scenarios viz udp cluster external",
+        "kernel engine stats scenarios viz playground udp cluster external",
     );
     for family in families() {
         check(

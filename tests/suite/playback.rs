@@ -24,7 +24,9 @@ fn example_playback() -> Playback {
         builtin_registry().entries(),
     );
     let scenario = parsed.scenario.expect("the scenario should be valid");
-    let playback = playback(&scenario).expect("the run should be short enough for playback");
+    let playback = playback(&scenario)
+        .expect("the run should be short enough for playback")
+        .with_states(&scenario);
     let run = run(&scenario, RunOptions::default());
     assert_eq!(playback.fingerprint, run.fingerprint);
     playback

@@ -14,6 +14,6 @@ for (const name of tests) {
     packages: "external", define: { "import.meta.url": JSON.stringify(`file://${here}test/${name}`) },
   });
 }
-const { status } = spawnSync(process.execPath, ["--test", built], { stdio: "inherit" });
+const { status } = spawnSync(process.execPath, ["--test", "--test-reporter=spec", ...process.argv.slice(2), built], { stdio: "inherit" });
 rmSync(built, { recursive: true });
 process.exit(status ?? 1);

@@ -9,9 +9,9 @@ use std::fmt::Write;
 
 use engine::trace::{EventFields, Trace, TraceEventKind};
 use kernel::id::NodeId;
+use kernel::port_spec::RequestSpan;
 use kernel::protocol::StateSummary;
-use kernel::time::SimDuration;
-use kernel::time::SimTime;
+use kernel::time::{Moment, SimDuration, SimTime};
 use miniz_oxide::deflate::compress_to_vec_zlib;
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -29,8 +29,10 @@ pub struct ViewerRun<'a> {
     pub status_changes: Vec<AssertionStatusChange>,
     /// Process state changes, in event order. May be empty.
     pub states: Vec<StateSnapshot>,
-    /// The changes of state summaries, each with its event ID and process, in event order. May be empty.
-    pub summaries: &'a [(u64, NodeId, StateSummary)],
+    /// The changes of state summaries, each with its event ID, process and time, in event order. May be empty.
+    pub summaries: &'a [(u64, NodeId, StateSummary, SimTime)],
+    /// The spans of requests, each with its process and its end. May be empty.
+    pub spans: &'a [(NodeId, Moment, RequestSpan)],
     /// The network partitions of the run.
     pub partitions: Vec<ViewerPartition>,
     /// Metrics over time.
@@ -88,6 +90,9 @@ pub struct MetricSeries {
     pub points: Vec<(f64, f64)>,
 }
 
+/// The playground: the trace viewer with an editor. It needs a backend.
+pub static PLAYGROUND: &str = include_str!("../assets/playground.html");
+
 /// The HTML template.
 const TEMPLATE: &str = include_str!("../assets/run.html");
 /// The placeholder for the run data.
@@ -108,7 +113,7 @@ pub fn render_html(runs: &[ViewerRun<'_>]) -> String {
         .unwrap_or((TEMPLATE, ""));
     let mut html = before.to_owned();
     for run in runs {
-        let payload = base64(&compress_to_vec_zlib(&encode_run(run), COMPRESSION_LEVEL));
+        let payload = payload(run);
         // Writing to a String cannot fail.
         let _ = writeln!(
             html,
@@ -116,6 +121,12 @@ pub fn render_html(runs: &[ViewerRun<'_>]) -> String {
         );
     }
     html + after
+}
+
+/// Returns a run in the form that the page decodes.
+#[must_use]
+pub fn payload(run: &ViewerRun<'_>) -> String {
+    base64(&compress_to_vec_zlib(&encode_run(run), COMPRESSION_LEVEL))
 }
 
 /// Returns the uncompressed payload of a run.
@@ -142,7 +153,18 @@ fn encode_run(run: &ViewerRun<'_>) -> Vec<u8> {
         "diverges_at": run.diverges_at,
     });
     if !run.summaries.is_empty() {
-        metadata["summaries"] = json!(run.summaries);
+        metadata["summaries"] = run
+            .summaries
+            .iter()
+            .map(|(event, node, summary, at)| json!([event, node, summary, at.as_nanos()]))
+            .collect();
+    }
+    if !run.spans.is_empty() {
+        metadata["spans"] = run
+            .spans
+            .iter()
+            .map(|(node, end, span)| json!([end.event, node, span, end.at.as_nanos()]))
+            .collect();
     }
     if let Some(window) = run.window {
         metadata["window"] = json!(window.map(SimTime::as_nanos));

@@ -74,6 +74,7 @@ fn embedded_run_contains_no_markup() {
     let trace = trace();
     let run = ViewerRun {
         summaries: &[],
+        spans: &[],
         window: None,
         opens_at: None,
         result: &result,

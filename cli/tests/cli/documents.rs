@@ -132,6 +132,13 @@ fn links_resolve_to_files_and_headings() {
                 continue;
             }
             let (file, heading) = link.split_once('#').unwrap_or((link, ""));
+            if let Some(name) = heading.strip_prefix("scenario=") {
+                assert!(
+                    library::FILES.iter().any(|it| it.matches_name(name)),
+                    "{link}"
+                );
+                continue;
+            }
             let target = match file {
                 "" => page.clone(),
                 file => page.with_file_name(file),

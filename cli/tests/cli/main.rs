@@ -9,6 +9,7 @@ mod explore;
 mod export;
 mod external;
 mod files;
+mod live;
 mod lsp;
 mod new_crate;
 mod path;

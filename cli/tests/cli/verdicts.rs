@@ -699,3 +699,44 @@ fn a_saved_failure_passes_after_a_fix_at_another_size() {
     assert_command(&directory, &format!("{fixed}=90"), 0, "passes now");
     assert_command(&directory, &format!("{fixed}=3"), 0, "was skipped");
 }
+
+#[test]
+fn explanations_show_the_decisive_step() {
+    let directory = temp_dir();
+    for (name, variant, seed, expected) in [
+        ("congestion-collapse", "collapse", "838", "retransmitted"),
+        ("false-suspicion", "short-timeout", "1", "on node 0, "),
+        (
+            "flapping",
+            "no-retransmission",
+            "289",
+            "flapping (300ms down",
+        ),
+        (
+            "quorum-register",
+            "majority-down",
+            "669",
+            "(sent at 410.000ms) (the runs differ here)",
+        ),
+        (
+            "snapshot",
+            "uncommitted",
+            "25",
+            "node 0 received the request Compact",
+        ),
+    ] {
+        let (report, _) = run_combined(
+            directory.path(),
+            &[
+                "run",
+                name,
+                "--variant",
+                variant,
+                "--seed",
+                seed,
+                "--no-expect-violation",
+            ],
+        );
+        assert!(report.contains(expected), "{report}");
+    }
+}

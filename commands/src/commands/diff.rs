@@ -5,14 +5,14 @@ use std::path::PathBuf;
 use clap::Args;
 use engine::trace::{Trace, TraceEvent, first_difference};
 use kernel::id::NodeId;
+use playground::LoadedRun;
 use scenarios::registry::Registry;
 
 use crate::error::Error;
 use crate::exit::Exit;
 use crate::output::console::{Console, Style, sanitize};
 use crate::output::event::format_event;
-use crate::saved::viewer::Part;
-use crate::saved::viewer::{LoadedRun, load_run};
+use crate::saved::viewer::{Part, load_run};
 use crate::shell::{program_name, shell_quote};
 
 /// Arguments of `stormglass diff`.

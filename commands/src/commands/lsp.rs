@@ -15,7 +15,6 @@ use serde_json::{Value, json};
 
 use crate::error::Error;
 use crate::exit::Exit;
-use crate::files;
 
 /// Values of the protocol's enumerations.
 const SYNC_FULL_TEXT: u8 = 1;
@@ -104,7 +103,7 @@ impl Server<'_> {
         let path = uri
             .strip_prefix(if cfg!(windows) { "file:///" } else { "file://" })
             .unwrap_or_default();
-        let mut sources = files::library_sources(self.registry);
+        let mut sources = self.registry.sources();
         let file = sources.add(percent_decode_str(path).decode_utf8_lossy(), text);
         let diagnostics = validate(
             &sources,
@@ -113,13 +112,12 @@ impl Server<'_> {
             self.registry.entries(),
         );
         diagnostics.into_iter().map(|it| {
-let lines = [it.title, it.label].into_iter().chain(it.help.map(|(help, _)| help)).chain(it.notes);
 json!({
                     "range": to_range(sources.text(file), if it.span.source == file { it.span.range() } else { 0..0 }),
                     "severity": if it.severity == Severity::Error { SEVERITY_ERROR } else { SEVERITY_WARNING },
                     "code": it.code.to_string(),
                     "source": "stormglass",
-                    "message": Vec::from_iter(lines.filter(|line| !line.is_empty())).join("\n"),
+                    "message": it.message(),
                 })
 }).collect()
     }

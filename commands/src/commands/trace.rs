@@ -17,7 +17,6 @@ use crate::args::event_filter::EventFilter;
 use crate::build_id::note_if_other_build;
 use crate::error::Error;
 use crate::exit::Exit;
-use crate::files;
 use crate::output::console::{Console, sanitize};
 use crate::output::event::format_event;
 use crate::saved::trace::{load_trace, missing_event, stream_trace};
@@ -116,7 +115,7 @@ fn print_loaded(out: Console, args: &TraceArgs) -> Result<(), Error> {
 fn legend(registry: &Registry, args: &TraceArgs) -> Option<String> {
     let (text, path) =
         run_directory::read(&args.runs_dir, &args.run, run_directory::RESOLVED).ok()?;
-    let mut sources = files::library_sources(registry);
+    let mut sources = registry.sources();
     let source = sources.add(path.display().to_string(), text);
     let scenario = read(&sources, source, &Overrides::default(), registry.entries()).scenario?;
     let nodes = (0..scenario.nodes).take(LEGEND_NODES);

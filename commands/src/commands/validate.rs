@@ -59,7 +59,7 @@ pub fn validate(out: Console, registry: &Registry, args: &ValidateArgs) -> Resul
             }
             Err(error) => return Err(error),
         };
-        let mut sources = files::library_sources(registry);
+        let mut sources = registry.sources();
         let file = sources.add(path.display().to_string(), text);
         for diagnostic in check(&sources, file, &Overrides::default(), registry.entries()) {
             match diagnostic.severity {

@@ -21,7 +21,6 @@ use serde_json::Value;
 
 use crate::build_id::build_id;
 use crate::error::Error;
-use crate::files;
 use crate::output::console::Console;
 use crate::output::run_report::{self, RunName, RunReport};
 use crate::saved::directory::load_resolved_scenario;
@@ -56,7 +55,7 @@ pub fn verify_bundle(out: Console, registry: &Registry, root: &Path, run_name: &
 /// Re-executes an unpacked bundle and overwrites its stored results.
 fn regenerate(out: Console, registry: &Registry, dir: &Path, run_name: &str) -> io::Result<()> {
     let path = dir.join(run_directory::RESOLVED);
-    let mut sources = files::library_sources(registry);
+    let mut sources = registry.sources();
     let file = sources.add(path.display().to_string(), fs::read_to_string(&path)?);
     let scenario = read(&sources, file, &Overrides::default(), registry.entries()).scenario;
     let scenario = scenario.ok_or_else(|| io::Error::other("the scenario cannot be read"))?;

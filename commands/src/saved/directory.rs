@@ -17,7 +17,7 @@ pub fn containing_run_dir(root: &Path, file: &Path) -> PathBuf {
 /// Reads the resolved scenario of a run directory. Returns `None` if the file is missing or this build cannot parse it.
 pub fn load_resolved_scenario(registry: &Registry, path: &Path) -> Option<Scenario> {
     let text = files::read_scenario(registry, path).ok()?;
-    let mut sources = files::library_sources(registry);
+    let mut sources = registry.sources();
     let file = sources.add(path.display().to_string(), text);
     read(&sources, file, &Overrides::default(), registry.entries()).scenario
 }

@@ -6,6 +6,5 @@ pub(crate) mod report;
 pub(crate) mod results;
 pub(crate) mod search;
 pub(crate) mod shards;
-pub(crate) mod time_series;
 pub(crate) mod trace;
 pub(crate) mod viewer;

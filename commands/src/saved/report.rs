@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use engine::trace::format_fingerprint;
 use kernel::time::SimTime;
 use scenarios::run::{AssertionResult, ExplanationStep, Run, Verdict};
 use scenarios::storage::run_directory;
@@ -22,6 +23,17 @@ pub fn read_report(out: Console, root: &Path, run: &str) -> Result<String, Error
     // gave.
     let command = format!("explain {}#", shell_quote(run));
     Ok(report.replace("explain latest#", &command))
+}
+
+/// Checks that re-executing the saved run `name` has reproduced it.
+pub fn check_reproduced(root: &Path, name: &str, run: &Run) -> Result<(), Error> {
+    let (text, _) = run_directory::read(root, name, run_directory::RESULT).map_err(Error::read)?;
+    match text.contains(&format_fingerprint(run.fingerprint)) {
+        true => Ok(()),
+        false => Err(Error::usage(format!(
+            "this plot repeats the run in the simulator, which does not reproduce `{name}`; it ran over UDP or with another build"
+        ))),
+    }
 }
 
 /// Describes the violations that `event` caused.

@@ -4,25 +4,20 @@ use std::path::{Path, PathBuf};
 
 use engine::trace::format_fingerprint;
 use kernel::time::{SimDuration, SimTime};
-use scenarios::format::AssertionKind;
+use playground::{LoadedRun, failure_time};
 use scenarios::format::{Overrides, Scenario, TraceLevel as Level, read};
 use scenarios::registry::Registry;
-use scenarios::run::{
-    self, Playback, RunOptions, StateChange, StatusChange, partition_layouts, playback,
-};
+use scenarios::run::{self, Playback, RunOptions, playback};
 use scenarios::storage::json;
 use scenarios::storage::run_directory;
 use serde_json::Value;
-use viz::view::{
-    AssertionStatusChange, MetricSeries, StateSnapshot, ViewerPartition, ViewerRun, render_html,
-};
+use viz::view::render_html;
 
 use crate::error::Error;
 use crate::files;
 use crate::output::console::Console;
 use crate::plan::require_consent;
 use crate::saved::directory::{containing_run_dir, load_resolved_scenario, roles};
-use crate::saved::time_series::time_series;
 use crate::saved::trace::load_trace;
 use crate::shell::{program_name, shell_quote};
 
@@ -44,78 +39,6 @@ pub enum Part {
     Failure,
     /// The events around a time.
     Around(SimDuration),
-}
-
-/// A run that has been loaded for the viewer.
-pub struct LoadedRun {
-    /// The content of `result.json`.
-    pub result: Value,
-    /// The events, with states if the run was re-executed.
-    pub playback: Playback,
-    /// Whether re-execution reproduced the run.
-    pub is_reproduced: bool,
-    /// The scenario, if this program can read it.
-    scenario: Option<Scenario>,
-    /// See [`ViewerRun::window`].
-    window: Option<[SimTime; 2]>,
-    opens_at: Option<SimTime>,
-}
-
-impl LoadedRun {
-    /// Returns the time series of the metrics in `requested` and in the assertions. If re-execution did not reproduce
-    /// the run, there are no series, and requesting one is an error.
-    pub fn time_series(&mut self, requested: &[String]) -> Result<Vec<MetricSeries>, Error> {
-        match &mut self.scenario {
-            Some(scenario) if self.is_reproduced => time_series(scenario, requested),
-            _ if requested.is_empty() => Ok(Vec::new()),
-            _ => {
-                let message = "cannot plot metrics: the run is too long, or this program does not reproduce it";
-                Err(Error::usage(message))
-            }
-        }
-    }
-
-    /// Returns the input of the viewer, with these time series.
-    pub fn viewer_data(&self, series: &[MetricSeries]) -> ViewerRun<'_> {
-        let Playback {
-            trace,
-            statuses,
-            states,
-            ..
-        } = &self.playback;
-        let status_change = |status_change: &'_ StatusChange| AssertionStatusChange {
-            event: status_change.event,
-            assertion: status_change.assertion.clone(),
-            status: status_change.status.as_str(),
-        };
-        let state = |change: &'_ StateChange| StateSnapshot {
-            event: change.event,
-            node: change.node,
-            text: change.text.clone(),
-        };
-        let layouts = self
-            .scenario
-            .as_ref()
-            .map(partition_layouts)
-            .unwrap_or_default();
-        let partition = |partition: &'_ run::PartitionLayout| ViewerPartition {
-            fault: partition.fault,
-            groups: partition.groups.clone(),
-            one_way: partition.one_way,
-        };
-        ViewerRun {
-            result: &self.result,
-            trace,
-            status_changes: statuses.iter().map(status_change).collect(),
-            states: states.iter().map(state).collect(),
-            partitions: layouts.iter().map(partition).collect(),
-            metrics: series.to_vec(),
-            summaries: &self.playback.summaries,
-            window: self.window,
-            opens_at: self.opens_at,
-            diverges_at: None,
-        }
-    }
 }
 
 /// Loads a run and re-executes it to add timers, states and assertion statuses. Also returns the run's directory.
@@ -142,12 +65,19 @@ pub fn load_run(
         Part::Failure => scenario.as_ref().and_then(|it| failure_time(it, &result)),
         Part::Around(at) => Some(SimTime::ZERO.after(at)),
     };
+    if let (Part::Around(at), Some(end)) = (part, result["metrics"]["virtual_time_ns"].as_u64())
+        && at.as_nanos() > end
+    {
+        return Err(Error::usage(format!(
+            "`--at {at}` is after the end of the run, which is at {}",
+            SimDuration::from_nanos(end)
+        )));
+    }
     let center = (!matches!(part, Part::Recorded)).then(|| opens_at.unwrap_or(SimTime::ZERO));
-    let (reexecution, window) = scenario
+    let reexecution = scenario
         .as_ref()
         .filter(|_| is_allowed)
-        .and_then(|scenario| reexecute(scenario, &result, center))
-        .unzip();
+        .and_then(|scenario| reexecute(scenario, &result, center));
     let is_reproduced = reexecution.is_some();
     if result["verdict"] == "nondeterministic" {
         out.eprintln(format_args!(
@@ -169,7 +99,7 @@ pub fn load_run(
         playback,
         is_reproduced,
         scenario,
-        window: window.flatten(),
+
         opens_at,
     };
     Ok((loaded, dir))
@@ -183,21 +113,23 @@ pub fn render_saved_run(
     run: &str,
 ) -> Result<String, Error> {
     let (mut loaded, _) = load_run(out, registry, root, run, Part::Failure)?;
-    let series = loaded.time_series(&[])?;
+    let series = loaded.time_series(&[]).map_err(Error::usage)?;
     Ok(render_html(&[loaded.viewer_data(&series)]))
 }
 
 /// Runs a scenario file and returns its viewer, or `None` if the file is invalid.
 pub fn render_scenario(registry: &Registry, path: &Path) -> Option<String> {
     let text = files::read_scenario(registry, path).ok()?;
-    let mut sources = files::library_sources(registry);
+    let mut sources = registry.sources();
     let file = sources.add(path.display().to_string(), text);
     let mut scenario = read(&sources, file, &Overrides::default(), registry.entries()).scenario?;
     require_consent(&scenario).ok()?;
     scenario.trace = Level::Full;
     let mut run = run::run(&scenario, RunOptions::default());
     let mut playback = if run.metrics.events <= MAX_DETAILED_EVENTS {
-        playback(&scenario).filter(|playback| playback.fingerprint == run.fingerprint)?
+        playback(&scenario)
+            .filter(|playback| playback.fingerprint == run.fingerprint)?
+            .with_states(&scenario)
     } else {
         Playback {
             trace: run.trace.take()?,
@@ -216,56 +148,23 @@ pub fn render_scenario(registry: &Registry, path: &Path) -> Option<String> {
         playback,
         is_reproduced: true,
         scenario: Some(scenario),
-        window: None,
+
         opens_at: None,
     };
     let series = loaded.time_series(&[]).ok()?;
     Some(render_html(&[loaded.viewer_data(&series)]))
 }
 
-/// Returns the time of the first violated assertion, preferring an unexpected one. For a metric, it is the start of its window.
-fn failure_time(scenario: &Scenario, result: &Value) -> Option<SimTime> {
-    let assertions = scenario
-        .expect
-        .iter()
-        .filter(|it| it.is_enabled())
-        .zip(result["properties"].as_array()?);
-    let (assertion, saved) = assertions
-        .filter(|(_, it)| it["verdict"] == "violated")
-        .min_by_key(|(_, it)| it["as_expected"] == true)?;
-    match (saved["violation"]["since_ns"].as_u64(), &assertion.kind) {
-        (Some(at), _) => Some(SimTime::from_nanos(at)),
-        (None, AssertionKind::Metric { window, .. }) => {
-            Some(SimTime::ZERO.after(window.bounds()[0]?))
-        }
-        (None, _) => None,
-    }
-}
-
 /// Re-executes a run. Of a long run, returns the window around `center`. Returns `None` if the fingerprint differs.
-fn reexecute(
-    scenario: &Scenario,
-    result: &Value,
-    center: Option<SimTime>,
-) -> Option<(Playback, Option<[SimTime; 2]>)> {
-    let (playback, window) = if result["metrics"]["events"].as_u64()? <= MAX_REEXECUTED_EVENTS {
-        (playback(scenario)?, None)
+fn reexecute(scenario: &Scenario, result: &Value, center: Option<SimTime>) -> Option<Playback> {
+    let playback = if result["metrics"]["events"].as_u64()? <= MAX_REEXECUTED_EVENTS {
+        playback(scenario)?.with_states(scenario)
     } else {
-        let center = center.filter(|_| scenario.protocol.hosting.is_reproducible())?;
-        let run::Excerpt {
-            trace,
-            window,
-            fingerprint,
-        } = run::excerpt(scenario, center, EXCERPT_EVENTS);
-        (
-            Playback {
-                trace,
-                fingerprint,
-                ..Playback::default()
-            },
-            Some(window),
+        run::excerpt(
+            scenario,
+            center.filter(|_| scenario.protocol.hosting.is_reproducible())?,
+            EXCERPT_EVENTS,
         )
     };
-    (result["fingerprint"] == format_fingerprint(playback.fingerprint))
-        .then_some((playback, window))
+    (result["fingerprint"] == format_fingerprint(playback.fingerprint)).then_some(playback)
 }

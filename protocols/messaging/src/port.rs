@@ -264,7 +264,7 @@ impl fmt::Display for MessageEvent {
             partition.map_or(Ok(()), |partition| write!(f, " in p{partition}"))
         };
         match self {
-            MessageEvent::Published(id) => write!(f, "{id} published"),
+            MessageEvent::Published(id) => write!(f, "{id} created"),
             MessageEvent::Accepted(id) => write!(f, "{id} accepted"),
             MessageEvent::Rejected(id) => write!(f, "{id} rejected"),
             MessageEvent::Processed {

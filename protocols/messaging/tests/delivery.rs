@@ -129,7 +129,13 @@ fn mirror_reports_message_locations() {
     let mut scenario = parsed.scenario.expect("the scenario should be valid");
     for seed in 1..=20 {
         scenario.seed = seed;
-        let run = run(&scenario, RunOptions::default());
+        let run = run(
+            &scenario,
+            RunOptions {
+                skip_explanations: true,
+                ..RunOptions::default()
+            },
+        );
         assert_eq!(run.verdict, Verdict::Pass, "{seed}: {:?}", run.assertions);
     }
 }
@@ -146,6 +152,12 @@ fn empty_buffer_has_a_metric_value() {
     let entries = builtin_registry().entries();
     let parsed = read(&sources, file, &Overrides::default(), entries);
     let scenario = parsed.scenario.expect("the scenario should be valid");
-    let run = run(&scenario, RunOptions::default());
+    let run = run(
+        &scenario,
+        RunOptions {
+            skip_explanations: true,
+            ..RunOptions::default()
+        },
+    );
     assert_eq!(run.verdict, Verdict::Pass, "{:?}", run.assertions);
 }

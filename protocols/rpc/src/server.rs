@@ -21,6 +21,7 @@ use core::marker::PhantomData;
 use core::ops::Range;
 
 use kernel::prelude::*;
+use kernel::protocol::StateSummary;
 use kernel::random::Sampler;
 
 use super::caller::{Caller, Edge};
@@ -154,6 +155,10 @@ impl<S: Service, Q: AtLeast<FairLoss>> Protocol for Server<S, Q> {
             Event::Timer(timer) => self.executor.on_timer(timer, fx),
         }
         self.executor.run(&mut self.handler, fx);
+    }
+
+    fn state_summary(&self) -> Option<StateSummary> {
+        Some(self.executor.state_summary())
     }
 }
 

@@ -351,7 +351,13 @@ fn scenario(text: &str) -> Scenario {
 }
 
 fn run(text: &str) -> Run {
-    scenarios::run::run(&scenario(text), RunOptions::default())
+    scenarios::run::run(
+        &scenario(text),
+        RunOptions {
+            skip_explanations: true,
+            ..RunOptions::default()
+        },
+    )
 }
 
 /// Generates a random partition and random server crashes. Some crashes are triggered after a number of effects.
@@ -434,7 +440,13 @@ fn run_library_scenario(path: &str, variant: &str, seed: u64) -> Run {
     let parsed = read(&sources, file, &overrides, builtin_registry().entries());
     let diagnostics = &parsed.diagnostics;
     let scenario = parsed.scenario.unwrap_or_else(|| panic!("{diagnostics:?}"));
-    scenarios::run::run(&scenario, RunOptions::default())
+    scenarios::run::run(
+        &scenario,
+        RunOptions {
+            skip_explanations: true,
+            ..RunOptions::default()
+        },
+    )
 }
 
 /// Exactly-once execution needs idempotency keys, a persistent deduplication table and a long enough retention time. If

@@ -447,6 +447,11 @@ fn check_assumed_links(
     ] {
         conflicts.extend((!p.is_never()).then(|| (field, p.to_string(), field_span)));
     }
+    conflicts.extend(
+        network
+            .first_lost_message()
+            .map(|it| ("late", format!("[\"{it}\"]"), None)),
+    );
     let is_lossy = |recorded: &Option<NetworkRecording>| {
         recorded
             .as_ref()

@@ -93,8 +93,8 @@ pub use network::{
 };
 pub use nodes::{NODES_MAX, NodeSet, node, nodes};
 pub use partitions::Flap;
-pub(crate) use read::read_tree;
 pub use read::{Overrides, ReadResult, Variant, describe, includes_point, read, validate};
+pub(crate) use read::{file_value, read_tree};
 pub use recorded::NetworkRecording;
 pub use scenario::{FieldSpans, Scenario, StopConditions, StopWhen, TraceLevel};
 pub use scripted::{DelayedMessage, MessageSelector, ScriptedDelivery, ScriptedTimer};

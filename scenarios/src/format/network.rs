@@ -75,6 +75,15 @@ pub struct NetworkSpec {
     pub delayed_messages: Vec<DelayedMessage>,
 }
 
+impl NetworkSpec {
+    /// Returns the first entry of `late` that loses its message.
+    pub(crate) fn first_lost_message(&self) -> Option<&DelayedMessage> {
+        self.delayed_messages
+            .iter()
+            .find(|it| it.extra_delay == SimDuration::MAX)
+    }
+}
+
 /// A set of regions and the latencies between them.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Regions {
@@ -251,7 +260,7 @@ pub(super) fn parse_network(f: &mut Fields<'_>) -> NetworkSpec {
     let doc = "Delivery script. Only the listed messages arrive, and a message listed twice is duplicated. Overrides all \
         network and link settings except `fifo`.";
     let delivery_script = f.optional("deliver", list(scripted_delivery()), doc);
-    let doc = "Individual messages to delay, each with its extra delay";
+    let doc = "Individual messages to delay or lose: `\"0->2 Vote #1 by 200ms\"` or `\"0->2 Vote #1 lost\"`";
     let delayed_messages = f
         .optional("late", list(delayed_message()), doc)
         .unwrap_or_default();

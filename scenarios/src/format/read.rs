@@ -352,7 +352,7 @@ fn find_field_path(name: &str) -> Option<String> {
 
 /// Returns the top-level value of a file, without the byte order mark, leading attributes, and surrounding whitespace
 /// and comments.
-fn file_value(sources: &Sources, file: SourceId) -> Result<RawRon<'_>, Box<Diagnostic>> {
+pub(crate) fn file_value(sources: &Sources, file: SourceId) -> Result<RawRon<'_>, Box<Diagnostic>> {
     let text = sources.text(file);
     let start = if text.starts_with('\u{feff}') {
         '\u{feff}'.len_utf8()

@@ -3,7 +3,7 @@
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::io;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use engine::sim::{BYTES_PER_NODE, Interleaving};
@@ -238,6 +238,18 @@ impl Scenario {
         let files = files.into_inner().into_iter();
         let files = files.map(|(name, content)| Ok((name, content?.into_bytes())));
         Ok((text, files.collect::<io::Result<_>>()?))
+    }
+
+    /// Returns the files on disk that the scenario has read.
+    #[must_use]
+    pub fn data_files(&self) -> Vec<PathBuf> {
+        fn collect(tree: &RonValue) -> Vec<PathBuf> {
+            match tree.resolved() {
+                RonValue::File(file) => Vec::from_iter(file.disk_path()),
+                tree => tree.children().flat_map(collect).collect(),
+            }
+        }
+        collect(&self.tree())
     }
 
     /// Returns a string that identifies the inputs of a run. It is the resolved scenario, with each file name replaced

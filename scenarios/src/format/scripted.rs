@@ -3,7 +3,6 @@
 use std::fmt;
 use std::str::FromStr;
 
-use derive_more::Display;
 use kernel::time::SimDuration;
 
 /// A reference to one message. For example, `0->2 Vote #1` is the first `Vote` from node 0 to node 2. The reference
@@ -115,19 +114,33 @@ impl FromStr for ScriptedDelivery {
 }
 
 /// A message with an extra delay, such as `0->2 Vote #1 by 200ms`.
-#[derive(Clone, Debug, PartialEq, Eq, Display)]
-#[display("{message} by {extra_delay}")]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DelayedMessage {
     /// The message to delay.
     pub message: MessageSelector,
-    /// The extra delay.
+    /// The extra delay. [`SimDuration::MAX`] loses the message, and is written as in `0->2 Vote #1 lost`.
     pub extra_delay: SimDuration,
+}
+
+impl fmt::Display for DelayedMessage {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.extra_delay {
+            SimDuration::MAX => write!(f, "{} lost", self.message),
+            delay => write!(f, "{} by {delay}", self.message),
+        }
+    }
 }
 
 impl FromStr for DelayedMessage {
     type Err = ();
 
     fn from_str(text: &str) -> Result<DelayedMessage, ()> {
+        if let Some(message) = text.strip_suffix(" lost") {
+            return Ok(DelayedMessage {
+                message: message.parse()?,
+                extra_delay: SimDuration::MAX,
+            });
+        }
         let (message, by) = text.split_once(" by ").ok_or(())?;
         Ok(DelayedMessage {
             message: message.parse()?,

@@ -5,7 +5,7 @@ use engine::sim::PropertyVerdict;
 use kernel::id::NodeId;
 use kernel::invariant::Invariant;
 use kernel::message_kinds::message_kinds;
-use kernel::port_spec::{PortSpec, ViolatedBound};
+use kernel::port_spec::{PortSpec, RequestSpan, ViolatedBound};
 use kernel::property::{Metric, PropertyInfo, RunEnd};
 use kernel::protocol::Protocol;
 use kernel::protocol_spec::ProtocolInfo;
@@ -19,6 +19,8 @@ use crate::engine_builder::{AnyExplainer, MonitorConfig, RecordedObservation, pr
 use crate::format::LinkGuarantee;
 use crate::protocol_spec::{LinkRequirement, RunnableSpec};
 use crate::{marks, metrics};
+
+type SpanDecoder = fn(&[u8]) -> Option<RequestSpan>;
 
 /// A protocol in the registry: everything that its types declare.
 #[derive(Clone, Debug)]
@@ -42,6 +44,7 @@ pub struct RegistryEntry {
     /// Checks a recorded history. Returns a verdict for each property, followed by one for each metric.
     pub check_history: fn(&MonitorConfig, &[RecordedObservation], &RunEnd) -> Vec<PropertyVerdict>,
     pub(crate) explainer: fn(&ViolatedBound<'_>) -> Option<Box<dyn AnyExplainer>>,
+    pub(crate) decode_span: Option<SpanDecoder>,
     pub(crate) operations: &'static Choices,
     pub(crate) displays_operations: bool,
     port_guarantees: fn(&str) -> bool,
@@ -66,6 +69,7 @@ impl RegistryEntry {
             describe_indication: describe_indication::<R::Port>,
             check_history: MonitorConfig::check_history::<R::Port>,
             explainer: explainer::<R::Port>,
+            decode_span: R::Port::SPAN.map(|_| decode_span::<R::Port> as SpanDecoder),
             operations: const {
                 match <R::Port as PortSpec>::Operation::KIND {
                     Kind::Choice(choices) | Kind::Variants(choices, _) => choices,
@@ -129,6 +133,11 @@ impl RegistryEntry {
         (self.configure)(self.clone(), arguments)
     }
 
+    /// Returns the names of the workload operations.
+    pub fn operation_names(&self) -> impl Iterator<Item = &'static str> {
+        self.operations.options.iter().map(|(name, _)| *name)
+    }
+
     /// Returns the property with this name.
     #[must_use]
     pub fn property(&self, name: &str) -> Option<&PropertyInfo> {
@@ -174,6 +183,10 @@ fn port_properties<P: PortSpec>() -> Vec<PropertyInfo> {
 
 fn describe_indication<P: PortSpec>(bytes: &[u8]) -> Option<String> {
     wire::decode::<P::Indication>(bytes).map(|it| it.to_string())
+}
+
+fn decode_span<P: PortSpec>(bytes: &[u8]) -> Option<RequestSpan> {
+    P::SPAN?(&wire::decode(bytes)?)
 }
 
 fn explainer<P: PortSpec>(bound: &ViolatedBound<'_>) -> Option<Box<dyn AnyExplainer>> {

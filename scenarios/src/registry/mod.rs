@@ -6,7 +6,7 @@ mod entry;
 use kernel::port_spec::PortSpec;
 use kernel::property::Metric;
 
-use crate::format::MetricInfo;
+use crate::format::{MetricInfo, Sources};
 use crate::library::LibraryFile;
 use crate::metrics;
 use crate::protocol_spec::{LinkRequirement, ProtocolSpec};
@@ -68,6 +68,21 @@ impl Registry {
     #[must_use]
     pub fn library(&self) -> &[LibraryFile] {
         &self.library
+    }
+
+    /// Returns a set of sources that contains the data files of the built-in scenarios.
+    #[must_use]
+    pub fn sources(&self) -> Sources {
+        let mut sources = Sources::new();
+        sources.allows_bundled_programs = self.allows_bundled_programs;
+        for file in self
+            .library
+            .iter()
+            .filter(|it| it.scenario_name().is_none())
+        {
+            sources.add(file.path, file.text);
+        }
+        sources
     }
 
     /// Returns the protocols, for the scenario parser.

@@ -92,6 +92,11 @@ impl Target {
         }
     }
 
+    /// Returns the name of the assertion's property or metric.
+    pub(super) fn subject(self, run: &Run) -> Option<&str> {
+        Some(&self.result(run)?.subject)
+    }
+
     /// Returns the kind of the violation in `run`, if a property is violated.
     pub(super) fn kind(self, run: &Run) -> Option<ViolationKind> {
         Some(self.result(run)?.violation.as_ref()?.kind)
@@ -343,10 +348,15 @@ impl<'a> CauseSearch<'a> {
     fn fails(&mut self, adjust: impl Fn(&mut Setup) + Sync) -> Option<bool> {
         self.remaining_reruns = self.remaining_reruns.checked_sub(1)?;
         let limit = self.remaining_events.min(self.scenario.stop.events);
-        let rerun = rerun_with(self.scenario, |setup| {
-            adjust(setup);
-            setup.limits.max_events = limit;
-        });
+        let rerun = super::rerun_and_evaluate(
+            self.scenario,
+            self.target.subject(self.original),
+            None,
+            |setup| {
+                adjust(setup);
+                setup.limits.max_events = limit;
+            },
+        );
         self.remaining_events = self.remaining_events.saturating_sub(rerun.metrics.events);
         let is_cut_short =
             rerun.stop_reason == StopReason::Events && limit < self.scenario.stop.events;

@@ -6,23 +6,13 @@ use std::ops::ControlFlow;
 use engine::trace::{StringId, Trace, TraceEvent, TraceSink};
 use kernel::time::SimTime;
 
-use super::{RunOptions, plan, run_into};
+use super::{Playback, RunOptions, plan, run_into};
 use crate::format::Scenario;
 
-/// Consecutive events of a run, and an outline of the rest.
-#[derive(Clone, Debug)]
-pub struct Excerpt {
-    /// The consecutive events, the events that start or end a fault, and the last event of the run.
-    pub trace: Trace,
-    /// The times of the first and the last consecutive event.
-    pub window: [SimTime; 2],
-    /// The fingerprint of the whole run.
-    pub fingerprint: u64,
-}
-
-/// Runs a scenario and records `length` consecutive events, of which half precede `center` if possible.
+/// Runs a scenario and records `length` consecutive events, of which half precede `center` if possible. The trace
+/// also has the events that start or end a fault, and the last event of the run.
 #[must_use]
-pub fn excerpt(scenario: &Scenario, center: SimTime, length: usize) -> Excerpt {
+pub fn excerpt(scenario: &Scenario, center: SimTime, length: usize) -> Playback {
     let mut sink = WindowSink {
         center,
         length,
@@ -55,11 +45,14 @@ pub fn excerpt(scenario: &Scenario, center: SimTime, length: usize) -> Excerpt {
     }
     trace.events.sort_by_key(|it| it.id);
     trace.events.dedup_by_key(|it| it.id);
-    Excerpt {
+    let mut playback = Playback {
         trace,
-        window,
+        window: Some(window),
         fingerprint,
-    }
+        ..Playback::default()
+    };
+    playback.add_overview(scenario);
+    playback
 }
 
 /// Each event is stored with its text, because a string ID is valid only within its chunk.

@@ -19,6 +19,7 @@ mod plan;
 mod playback;
 mod replications;
 mod simulate;
+mod spans;
 mod time_series;
 mod uncertainty;
 
@@ -34,6 +35,7 @@ use kernel::property::{Moment, RunEnd};
 pub use kernel::time::format_instant;
 
 use crate::engine_builder::Experiment;
+use crate::engine_builder::NodeScope;
 use crate::format::{FaultTolerance, Scenario, SourceSpan, TraceLevel as Level};
 use crate::metrics::Metrics;
 
@@ -45,11 +47,11 @@ pub use cluster::keys_from_seed;
 use cluster::{RecordingOptions, build_cluster, enable_recording};
 pub(crate) use cluster::{may_duplicate, property_assertions};
 pub use distributed::{DistributedRun, PartRun};
-pub use excerpt::{Excerpt, excerpt};
+pub use excerpt::excerpt;
 pub use explain::ExplanationStep;
 use plan::LatencyMode;
 pub use plan::PartitionLayout;
-pub use playback::{Playback, StateChange, StatusChange, playback};
+pub use playback::{Playback, StateChange, StatusChange, inspect, playback};
 pub use replications::Replications;
 pub(crate) use simulate::explore_engine;
 pub use simulate::{ProtocolPanic, is_simulating, record_panic_location};
@@ -350,12 +352,14 @@ fn run_on<'s>(
 
 /// Runs the scenario after `adjust` has modified its setup, and evaluates the assertions.
 pub(crate) fn rerun_with(scenario: &Scenario, adjust: impl Fn(&mut Setup) + Sync) -> Run {
-    rerun_and_evaluate(scenario, None, adjust)
+    rerun_and_evaluate(scenario, None, None, adjust)
 }
 
-/// Like [`rerun_with`], and records a trace.
+/// Like [`rerun_with`], and can record a trace. With a `subject`, all other properties are skipped, because a check
+/// such as linearizability can cost far more than the run.
 fn rerun_and_evaluate(
     scenario: &Scenario,
+    subject: Option<&str>,
     recording: Option<RecordingOptions>,
     adjust: impl Fn(&mut Setup) + Sync,
 ) -> Run {
@@ -369,7 +373,15 @@ fn rerun_and_evaluate(
         recording,
         LatencyMode::Configured,
         sampler,
-        &adjust,
+        &|experiment| {
+            adjust(&mut experiment.setup);
+            let others = experiment
+                .monitor_config
+                .properties
+                .iter_mut()
+                .filter(|it| subject.is_some_and(|name| it.name != name));
+            others.for_each(|it| it.scope = NodeScope::None);
+        },
     );
     let mut metrics =
         Metrics::from_outcome(&outcome, scenario.nodes, None, scenario.port_metrics());
@@ -541,7 +553,7 @@ fn communication_steps(
         None,
         LatencyMode::Unit,
         MetricSampler::default(),
-        adjust,
+        &|it| adjust(&mut it.setup),
     )
     .outcome;
     (unit.stop_reason != StopReason::Panicked).then_some(unit.counters.depth)

@@ -9,12 +9,15 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use engine::sim::PropertyVerdict;
 use engine::trace::Trace;
 use kernel::id::NodeId;
+use kernel::port_spec::RequestSpan;
 use kernel::property;
 use kernel::protocol::StateSummary;
+use kernel::time::{Moment, SimTime};
 
 use super::cluster::property_assertions;
 use super::plan::LatencyMode;
 use super::simulate::{build_engine, isolated, rerun};
+use super::spans::capture_spans;
 use super::time_series::MetricSampler;
 use super::{AssertionStatus, FULL_RECORDING};
 use crate::format::Scenario;
@@ -27,6 +30,9 @@ const EVENTS_MAX: u64 = 20_000;
 const NODE_CHECKS_MAX: u64 = 20_000_000;
 /// Maximum total size of the captured states, in bytes.
 const STATE_BYTES_MAX: usize = 32 << 20;
+/// The number of times at which phases are sampled outside the window of an excerpt.
+const PHASE_SAMPLES: u64 = 2_000;
+
 /// Maximum length of the detail of a summary.
 const DETAIL_CHARS_MAX: usize = 40;
 
@@ -41,8 +47,12 @@ pub struct Playback {
     pub statuses: Vec<StatusChange>,
     /// The changes of node states, in event order. Empty for long runs.
     pub states: Vec<StateChange>,
-    /// The changes of state summaries: the number of the event (0 at the start), the node and its new summary.
-    pub summaries: Vec<(u64, NodeId, StateSummary)>,
+    /// The changes of state summaries: the number of the event (0 at the start), the node, its new summary and the time.
+    pub summaries: Vec<(u64, NodeId, StateSummary, SimTime)>,
+    /// The spans of the requests that ended within the trace, each with its node and its end.
+    pub spans: Vec<(NodeId, Moment, RequestSpan)>,
+    /// The period in which the trace is complete, if it is an excerpt of a long run.
+    pub window: Option<[SimTime; 2]>,
 }
 
 /// A change in the status of an assertion.
@@ -67,7 +77,7 @@ pub struct StateChange {
     pub text: String,
 }
 
-/// Reruns a scenario and captures its playback data. Returns `None` if the trace does not fit in memory, or if
+/// Reruns a scenario and captures its playback data, except states and statuses. Returns `None` if the trace does not fit in memory, or if
 /// the run cannot be repeated.
 #[must_use]
 pub fn playback(scenario: &Scenario) -> Option<Playback> {
@@ -88,17 +98,59 @@ pub fn playback(scenario: &Scenario) -> Option<Playback> {
         fingerprint: outcome.fingerprint,
         ..Playback::default()
     };
-    let node_checks = outcome.events.saturating_mul(scenario.nodes.into());
-    if outcome.events <= EVENTS_MAX && node_checks <= NODE_CHECKS_MAX {
-        isolated(scenario, || playback.capture_changes(scenario));
-    }
-    if scenario.protocol.hosting.program.is_none() {
-        isolated(scenario, || playback.capture_summaries(scenario));
-    }
+    playback.add_overview(scenario);
     Some(playback)
 }
 
+/// Returns the state of `node` before and after the step that the event `input` starts, and the status of each property
+/// after that step. Returns `None` if the protocol panics.
+#[must_use]
+pub fn inspect(
+    scenario: &Scenario,
+    node: NodeId,
+    input: u64,
+) -> Option<([String; 2], Vec<StatusChange>)> {
+    let inspect = || {
+        let mut engine = build_engine(scenario);
+        let states = [input.saturating_sub(1), input].map(|event| {
+            engine.run_to(event);
+            engine.format_state(node)
+        });
+        let statuses =
+            property_assertions(scenario)
+                .zip(engine.verdicts())
+                .map(|((index, ..), verdict)| StatusChange {
+                    event: input,
+                    assertion: scenario.expect[index].text.clone(),
+                    status: status(&verdict),
+                });
+        (states, statuses.collect())
+    };
+    isolated(scenario, || catch_unwind(AssertUnwindSafe(inspect)).ok())
+}
+
 impl Playback {
+    /// Adds the states and statuses, unless the run is too long.
+    #[must_use]
+    pub fn with_states(mut self, scenario: &Scenario) -> Playback {
+        let events = self.trace.events.len() as u64;
+        if self.window.is_none()
+            && events <= EVENTS_MAX
+            && events * u64::from(scenario.nodes) <= NODE_CHECKS_MAX
+        {
+            isolated(scenario, || self.capture_changes(scenario));
+        }
+        self
+    }
+
+    /// Adds the summaries and the spans.
+    pub(super) fn add_overview(&mut self, scenario: &Scenario) {
+        if scenario.protocol.hosting.program.is_none() {
+            isolated(scenario, || self.capture_summaries(scenario));
+            self.spans = isolated(scenario, || capture_spans(scenario, self.window));
+        }
+    }
+
     /// Reruns the scenario one event at a time and captures the changes of states and statuses.
     fn capture_changes(&mut self, scenario: &Scenario) {
         let mut engine = build_engine(scenario);
@@ -151,23 +203,40 @@ impl Playback {
     fn capture_summaries(&mut self, scenario: &Scenario) {
         let mut engine = build_engine(scenario);
         let mut last = vec![StateSummary::default(); scenario.nodes as usize];
-        let (mut event, mut previous, mut is_running) = (0, 0, true);
+        let total = self.trace.events.last().map_or(0, |it| it.id);
+        let stride = (total / PHASE_SAMPLES).max(scenario.nodes.into());
+        let (mut target, mut previous, mut is_running) = (0, 0, true);
         // If the protocol panics, keep the changes captured before the panic.
         let _ = catch_unwind(AssertUnwindSafe(|| {
             while is_running {
-                is_running = engine.run_to(event);
-                let now = engine.position().event;
-                for node in self.active_nodes(scenario, previous, now) {
-                    let mut summary = engine.state_summary(node).unwrap_or_default();
+                is_running = engine.run_to(target);
+                let now = engine.position();
+                let is_sample = target > previous + 1;
+                let mut has_summary = false;
+                for node in
+                    self.active_nodes(scenario, if is_sample { 0 } else { previous }, now.event)
+                {
+                    let summary = engine.state_summary(node);
+                    has_summary |= summary.is_some();
+                    let mut summary = summary.unwrap_or_default();
                     if let Some((end, _)) = summary.detail.char_indices().nth(DETAIL_CHARS_MAX) {
                         summary.detail.replace_range(end.., "…");
                     }
                     if summary != last[node.index()] {
                         last[node.index()] = summary.clone();
-                        self.summaries.push((event, node, summary));
+                        self.summaries.push((target, node, summary, now.at));
                     }
                 }
-                (event, previous) = (now + 1, now);
+                // Most protocols have no summaries, which is not worth a rerun of a long run.
+                is_running &= has_summary || target > 0 || self.window.is_none();
+                let events = &self.trace.events;
+                let recorded = events.get(events.partition_point(|it| it.id <= now.event));
+                (target, previous) = (
+                    recorded
+                        .map_or(u64::MAX, |it| it.id)
+                        .min(now.event + stride),
+                    now.event,
+                );
             }
         }));
     }

@@ -8,8 +8,7 @@ use std::sync::Mutex;
 use std::thread;
 
 use engine::sim::{
-    AnyEngine, Bounds, CurrentActivity, Exploration, ExplorationProgress, ExploreError, Setup,
-    SimOutcome,
+    AnyEngine, Bounds, CurrentActivity, Exploration, ExplorationProgress, ExploreError, SimOutcome,
 };
 use kernel::interposer::SystemInputs;
 use kernel::property::{CheckResult, Moment};
@@ -22,6 +21,7 @@ use super::cluster::{
 };
 use super::plan::LatencyMode;
 use super::time_series::MetricSampler;
+use crate::engine_builder::Experiment;
 use crate::format::Scenario;
 
 /// The stack size of a run's own thread, in bytes. It equals that of the main thread on Linux.
@@ -162,11 +162,11 @@ pub(super) fn rerun(
     recording: Option<RecordingOptions>,
     latency: LatencyMode,
     sampler: MetricSampler,
-    adjust: &(dyn Fn(&mut Setup) + Sync),
+    adjust: &(dyn Fn(&mut Experiment) + Sync),
 ) -> SimulationResult {
     isolated(scenario, || {
         let mut experiment = build_cluster(scenario, latency, keys_from_seed(scenario.seed));
-        adjust(&mut experiment.setup);
+        adjust(&mut experiment);
         let mut engine = scenario.protocol.spec.build_engine(experiment);
         let recording = recording.map(|options| (options, None));
         engine.skip_recovery_times();

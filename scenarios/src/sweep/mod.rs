@@ -33,7 +33,7 @@ pub use assertions::{SweepAssertionResult, SweepVerdict, describe_fit, evaluate_
 pub use columns::{Column, LINK_OVERHEAD};
 pub use examples::{copy_examples, example_path, save_examples};
 pub use execute::execute;
-pub use output::{SweepResults, point_summaries, write_results};
+pub use output::{SweepResults, format_results, point_summaries, write_results};
 pub use plan::{Axis, Plan, PlannedRun, SweepDescription, directory, plan};
 pub use points::{SweepPoint, group_by_point};
 pub use row::RunRow;

@@ -53,15 +53,7 @@ pub fn write_results(directory: &Path, merged: &MergedSweep) -> io::Result<Sweep
         rows.try_for_each(|row| writeln!(file, "{}", row.to_json_line()))
     })?;
     stream_atomically(&directory.join("runs.csv"), &mut |file| {
-        let mut table = csv::Writer::from_writer(file);
-        table.write_record(&columns)?;
-        for row in projected.clone() {
-            for cell in row.values() {
-                table.write_field(cell.as_bytes())?;
-            }
-            table.write_record(None::<&[u8]>)?;
-        }
-        table.flush()
+        write_runs_csv(file, &columns, projected.clone())
     })?;
     write_csv(&directory.join("points.csv"), points_csv(rows, &columns)?)?;
     let expect = assertions.iter().map(|result| {
@@ -78,6 +70,39 @@ pub fn write_results(directory: &Path, merged: &MergedSweep) -> io::Result<Sweep
         assertions,
         document,
     })
+}
+
+/// Returns the contents of `sweep.json`, without its assertions, and of `runs.csv`.
+///
+/// # Errors
+/// Fails if a value cannot be serialized.
+pub fn format_results(description: &SweepDescription, rows: &[RunRow]) -> io::Result<[String; 2]> {
+    let (columns, mut runs) = (all_columns(rows), Vec::new());
+    write_runs_csv(
+        &mut runs,
+        &columns,
+        rows.iter().map(|it| Cow::Owned(it.project(&columns))),
+    )?;
+    Ok([
+        serde_json::to_string(description)?,
+        String::from_utf8(runs).map_err(io::Error::other)?,
+    ])
+}
+
+fn write_runs_csv<'r>(
+    file: impl io::Write,
+    columns: &[&str],
+    rows: impl Iterator<Item = Cow<'r, RunRow>>,
+) -> io::Result<()> {
+    let mut table = csv::Writer::from_writer(file);
+    table.write_record(columns)?;
+    for row in rows {
+        for cell in row.values() {
+            table.write_field(cell.as_bytes())?;
+        }
+        table.write_record(None::<&[u8]>)?;
+    }
+    table.flush()
 }
 
 /// Returns the union of the columns of all rows. Variants may measure different metrics.

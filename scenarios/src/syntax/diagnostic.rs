@@ -51,6 +51,16 @@ pub struct Diagnostic {
 }
 
 impl Diagnostic {
+    /// Returns the title, the label, the help and the notes as lines, for an editor that shows the source itself.
+    #[must_use]
+    pub fn message(&self) -> String {
+        let lines = [&self.title, &self.label]
+            .into_iter()
+            .chain(self.help.as_ref().map(|(help, _)| help))
+            .chain(&self.notes);
+        Vec::from_iter(lines.map(String::as_str).filter(|it| !it.is_empty())).join("\n")
+    }
+
     /// Creates an error with no label, help or notes.
     #[must_use]
     pub fn error(code: Code, span: SourceSpan, title: impl Into<String>) -> Diagnostic {

@@ -66,6 +66,14 @@ impl FileReference {
         Some(dunce::canonicalize(path).unwrap_or_else(|_| path.clone()))
     }
 
+    /// Returns the path if this is a reference to a file on disk.
+    pub(crate) fn disk_path(&self) -> Option<PathBuf> {
+        match &self.location {
+            FileLocation::Disk(path) => Some(path.clone()),
+            _ => None,
+        }
+    }
+
     /// Returns a unique file name that keeps the original extension.
     pub(crate) fn unique_name(&self) -> String {
         let name = Path::new(&self.source_path).file_name().unwrap_or_default();

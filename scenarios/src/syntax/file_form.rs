@@ -78,7 +78,15 @@ fn read(field: FieldContext<'_, '_>, source_path: String) -> Option<LoadedFile> 
     let leaves_directory = |part| !matches!(part, Component::Normal(_) | Component::CurDir);
     let escapes_bundle = Path::new(&source_path).components().any(leaves_directory)
         && field.parent.cx.directory().join(BUNDLE_MANIFEST).exists();
-    let text = if escapes_bundle {
+    let text = if sources
+        .readable_files
+        .as_ref()
+        .is_some_and(|it| !it.contains(&path))
+    {
+        Err(io::Error::other(
+            "the playground reads only built-in files, and those that the scenario of `view --live` names on disk",
+        ))
+    } else if escapes_bundle {
         Err(io::Error::other(
             "a scenario from a bundle can read only the files in that bundle",
         ))

@@ -1,6 +1,7 @@
 //! Source locations in the scenario file and in command-line arguments.
 
 use std::ops::Range;
+use std::path::PathBuf;
 use std::sync::Arc;
 
 /// The identifier of a source in [`Sources`].
@@ -32,6 +33,8 @@ pub struct Sources {
     texts: Vec<Arc<Source>>,
     /// Whether a scenario from a bundle may start an external program. False by default.
     pub allows_bundled_programs: bool,
+    /// The only files on disk that a scenario may read, if its text is untrusted.
+    pub readable_files: Option<Vec<PathBuf>>,
 }
 
 #[derive(Clone, Debug)]

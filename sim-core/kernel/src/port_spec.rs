@@ -32,6 +32,9 @@ pub trait PortSpec: Port<Request: Send + Sync> {
     /// requests individually, even if [`PortSpec::nth_request`] generates their arguments.
     const DISPLAYS_OPERATIONS: bool = false;
 
+    /// The function that returns the span that an indication ends, if the port reports spans.
+    const SPAN: Option<SpanOf<Self>> = None;
+
     /// Returns the request that an operation such as `Multicast("hello")` issues.
     fn request(operation: Self::Operation) -> Self::Request;
 
@@ -71,6 +74,25 @@ pub trait PortSpec: Port<Request: Send + Sync> {
     fn explainer(_bound: &ViolatedBound<'_>) -> Option<Box<dyn Explainer<Self>>> {
         None
     }
+}
+
+type SpanOf<P> = fn(&<P as Port>::Indication) -> Option<RequestSpan>;
+
+/// A timed part of a request, which the trace viewer shows in a waterfall (Sigelman et al. 2010, section 2.1).
+#[derive(Clone, Debug, PartialEq, Eq, serde::Serialize)]
+pub struct RequestSpan {
+    /// The ID of the request.
+    pub request: String,
+    /// The ID of the span within the request. The attempts of one operation can share it.
+    pub id: u64,
+    /// The ID of the enclosing span, or `None` for the whole request.
+    pub parent: Option<u64>,
+    /// The operation and its result.
+    pub description: String,
+    /// The time from the start of the span to its indication, in nanoseconds.
+    pub duration_ns: u64,
+    /// Whether the operation failed.
+    pub is_error: bool,
 }
 
 /// A violated assertion about a metric, such as `p99(latency(api)) after 2s <= 10ms`.

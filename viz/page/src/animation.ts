@@ -5,39 +5,55 @@ import { byId, el } from "./dom.ts";
 import { NONE, type Run } from "./run.ts";
 import type { Palette } from "./scene.ts";
 import { Timeline } from "./timeline.ts";
-import { LABELED_NODES_MAX, type Point, type Surface, drawBands, drawFrame, layout, phaseColor } from "./topology.ts";
+import { LABELED_NODES_MAX, type Point, type Surface, type Target, drawBands, drawFrame, layout, phaseColor } from "./topology.ts";
 
 /** The time that a message with the median latency takes on screen at normal speed, in milliseconds. */
 const FLIGHT_MS = 700;
 /** The height of one labeled band, and of all bands of a large system, in pixels. */
 const [BAND_HEIGHT, BANDS_HEIGHT] = [13, 64];
 
-/** What the animation needs from the page. */
+/** The maximum distance of a click from its target, in pixels. */
+const PICK_RADIUS = 24;
+
+/** The callbacks of the animation. */
 export interface AnimationHost {
   palette(): Palette;
   select(event: number): void;
   /** Scrolls the lanes to an event. */
   reveal(event: number): void;
+  /** Requests the events around a time outside the excerpt. */
+  load?(time: number): void;
+  /** Called for each frame while paused. */
+  paused?(animation: RunAnimation): void;
 }
 
 /** The animation of one run. It takes over the controls from the previous one. */
 export class RunAnimation {
-  private readonly timeline: Timeline;
+  readonly timeline: Timeline;
   private readonly positions: Point[];
   private readonly slider = byId<HTMLInputElement>("slider");
-  private event = NONE;
-  private time = 0;
+  /** The last event that has occurred, and the current time in nanoseconds. */
+  event = NONE;
+  time = 0;
+  /** The node and the send event that the user has picked. */
+  picked = { node: NONE, message: NONE };
+  private targets: Target[] = [];
   /** The ID of the requested frame, or 0 while paused. */
   private frame = 0;
 
   constructor(readonly run: Run, private readonly host: AnimationHost) {
     this.timeline = new Timeline(run);
     this.positions = layout(this.timeline);
-    byId("play").onclick = () => (this.frame ? this.pause() : this.play());
+    byId("play").onclick = () => (this.frame ? this.pick({}) : this.play());
+    byId("topology").onclick = (click) => this.pickAt([click.offsetX, click.offsetY]);
     byId("back").onclick = () => this.event > 0 && host.select(this.event - 1);
     byId("forward").onclick = () => this.event + 1 < run.count && host.select(this.event + 1);
-    this.slider.oninput = () => this.seek(this.slider.valueAsNumber * this.timeline.duration);
-    byId("bands").onclick = (click) => this.seek((click.offsetX / byId("bands").clientWidth) * this.timeline.duration);
+    this.slider.oninput = () => this.jump(this.slider.valueAsNumber * this.timeline.duration);
+    byId("bands").onclick = (click) => this.jump((click.offsetX / byId("bands").clientWidth) * this.timeline.duration);
+  }
+
+  get isPlaying(): boolean {
+    return this.frame !== 0;
   }
 
   /** Pauses just after an event. */
@@ -45,6 +61,24 @@ export class RunAnimation {
     this.pause();
     [this.event, this.time] = [event, this.timeline.timeOf(event)];
     this.draw();
+  }
+
+  /** Pauses, and marks a node or a message. */
+  pick(picked: Partial<RunAnimation["picked"]>): void {
+    Object.assign(this.picked, picked);
+    this.pause();
+    this.draw();
+  }
+
+  private pickAt([x, y]: Point): void {
+    const distance = ({ point }: Target) => Math.hypot(point[0] - x, point[1] - y);
+    const [nearest] = this.targets.filter((it) => distance(it) < PICK_RADIUS).sort((a, b) => distance(a) - distance(b));
+    this.pick(nearest ? { [nearest.kind]: nearest.index } : {});
+  }
+
+  private jump(time: number): void {
+    if (this.host.load && (time < this.period[0] || time > this.period[1])) this.host.load(time);
+    else this.seek(time);
   }
 
   pause(): void {
@@ -89,12 +123,13 @@ export class RunAnimation {
       const isIdle = time > timeline.timeOf(this.event) + timeline.latency;
       this.seek(isIdle ? Math.max(time, timeline.timeOf(this.event + 1) - timeline.latency / 4) : time);
       if (this.time < end) this.frame = requestAnimationFrame(advance);
-      else this.pause();
+      else this.pick({});
     };
     this.frame = requestAnimationFrame(advance);
   }
 
-  private seek(time: number): void {
+  /** Moves to a time. */
+  seek(time: number): void {
     this.time = Math.max(this.period[0], Math.min(this.period[1], time));
     this.event = this.timeline.eventAt(this.time);
     // Scrolling the lanes in every frame would make playback stutter.
@@ -104,7 +139,16 @@ export class RunAnimation {
 
   private draw(): void {
     const { run, event, time, timeline, slider } = this;
-    drawFrame(this.surface("topology"), timeline, this.positions, event, time);
+    if (!this.frame) this.host.paused?.(this);
+    const surface = this.surface("topology");
+    this.targets = drawFrame(surface, timeline, this.positions, event, time);
+    const { ctx, palette } = surface;
+    [ctx.strokeStyle, ctx.lineWidth] = [palette.accent, 1.5];
+    for (const { kind, point } of this.targets.filter((it) => this.picked[it.kind] === it.index)) {
+      ctx.beginPath();
+      ctx.arc(...point, kind === "node" && run.nodes <= LABELED_NODES_MAX ? 19 : 8, 0, 2 * Math.PI);
+      ctx.stroke();
+    }
     slider.valueAsNumber = time / timeline.duration;
     slider.ariaValueText = byId("clock").textContent = `${formatMs(time)} ms`;
     byId("last-event").textContent = event === NONE ? "" : describeAsText(run, event);

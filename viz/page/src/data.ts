@@ -19,7 +19,8 @@ export interface Result {
   verdict: string;
   stop_reason: string;
   properties: AssertionResult[];
-  faults: { id: string; description: string; fired: number; line: number | null }[];
+  faults: { id: string; description: string; fired: number; line: number | null; why_never_fired?: string | null; outside_model?: string | null }[];
+  panic?: { message: string; location: string | null; explanation: Violation["explanation"] };
   metrics: Record<string, unknown>;
   fingerprint: string;
   reproduce: string;
@@ -70,7 +71,9 @@ export interface Metadata {
   status_changes: StatusChange[];
   states: StateChange[];
   /** The changes of state summaries. Missing if the protocol has none. */
-  summaries?: [event: number, node: number, summary: StateSummary][];
+  summaries?: [event: number, node: number, summary: StateSummary, at: number][];
+  /** The spans of requests, each with the event and the time of its end. Missing if the port has none. */
+  spans?: [event: number, node: number, span: RequestSpan, end: number][];
   /** Network partitions. Missing if there are none. */
   partitions?: Partition[];
   /** The role of each node, such as `broker`. Missing if all nodes have the same role. */
@@ -102,6 +105,16 @@ export interface StateChange {
 export interface StateSummary {
   phase: string;
   detail: string;
+}
+
+/** A timed part of a request. The attempts of one operation can share an ID. */
+export interface RequestSpan {
+  request: string;
+  id: number;
+  parent: number | null;
+  description: string;
+  duration_ns: number;
+  is_error: boolean;
 }
 
 /** A time series of a metric. */

@@ -150,7 +150,8 @@ export function toText({ subject, action, payload, details }: Description): stri
 }
 
 /** States which events of a run are missing. Returns an empty string if none are. */
-export function describeExtent({ metadata: { window, unrecorded_events: missing } }: Run): string {
-  if (window) return `This page holds only the events from ${window.map(formatDuration).join(" to ")}. Charts and faults cover the whole run. Use “view --at TIME” for another part.`;
+export function describeExtent({ metadata: { window, unrecorded_events: missing } }: Run, canLoad: boolean): string {
+  const advice = canLoad ? "Click the timeline" : "Use “view --at TIME”";
+  if (window) return `This page holds only the events from ${window.map(formatDuration).join(" to ")}. Charts, faults and sampled phases cover the whole run. ${advice} for another part.`;
   return missing > 0 ? `The last ${formatCount(missing)} events were not recorded.` : "";
 }

@@ -60,7 +60,7 @@ export class Diagram {
   private readonly lines: HTMLElement;
   private readonly names: HTMLElement;
   private readonly canvas: HTMLCanvasElement;
-  private readonly arrows = new Map<Run, Arrows>();
+  private readonly arrows = new WeakMap<Run, Arrows>();
   private content: DiagramContent | null = null;
   /** Padding below the last row, in pixels. */
   private paddingBottom = 40;

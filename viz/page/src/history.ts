@@ -58,11 +58,15 @@ class History {
     const changes = this.states.get(run.node[event]) ?? [];
     const now = lastChangeIndex(changes, run.id[event]);
     if (now === -1) return null;
-    const stepStart = INPUT_KINDS.includes(run.kindOf(event)) || run.cause[event] === NONE ? event : run.cause[event];
-    const changed = now > 0 && changes[now].event >= run.id[stepStart];
+    const changed = now > 0 && changes[now].event >= run.id[stepStart(run, event)];
     const after = reconstructState(changes, now);
     return { before: changed ? reconstructState(changes, now - 1) : after, after };
   }
+}
+
+/** Returns the input whose handler produced an event. */
+export function stepStart(run: Run, event: number): number {
+  return INPUT_KINDS.includes(run.kindOf(event)) || run.cause[event] === NONE ? event : run.cause[event];
 }
 
 /** Reconstructs a state by applying the changes up to and including index `index`. */

@@ -3,7 +3,7 @@
 // other runs, it shows event density.
 
 import type { Palette } from "./scene.ts";
-import { NONE, type Run } from "./run.ts";
+import { NONE, type Run, partitionPoint } from "./run.ts";
 import { formatCount, formatMs } from "./describe.ts";
 import type { Axis } from "./rows.ts";
 
@@ -69,13 +69,7 @@ export class Overview {
 
   /** Returns the first event at or after `time`. */
   private eventAt(time: number): number {
-    let [low, high] = [0, this.run.count - 1];
-    while (low < high) {
-      const middle = (low + high) >> 1;
-      if (this.run.at[middle] < time) low = middle + 1;
-      else high = middle;
-    }
-    return low;
+    return partitionPoint(this.run.count - 1, (event) => this.run.at[event] < time);
   }
 
   /** Returns the node at a vertical position from 0 to 1. */

@@ -13,15 +13,15 @@ const DEFER_EVENTS_MIN = 10_000;
 /** The overview of the active run. */
 export class OverviewWidget {
   private readonly map = byId<HTMLCanvasElement>("map");
-  private readonly cache = new Map<Run, Overview>();
+  private readonly cache = new WeakMap<Run, Overview>();
   private readonly charts = new MetricCharts();
   private run: Run | null = null;
   private overview: Overview | null = null;
   private axis: Axis = "time";
   private rows: Rows | null = null;
 
-  /** `add` is called with the clicked node, to give that node a lane. */
-  constructor(private readonly diagram: () => Diagram, add: (node: number) => void) {
+  /** `add` is called with the clicked node, to give that node a lane. `load` requests the events at a time outside the excerpt. */
+  constructor(private readonly diagram: () => Diagram, add: (node: number) => void, private readonly load?: (time: number) => void) {
     const { map } = this;
     map.addEventListener("pointerdown", (pointer) => {
       map.setPointerCapture(pointer.pointerId);
@@ -77,6 +77,10 @@ export class OverviewWidget {
   }
 
   private seek(pointer: PointerEvent): void {
-    if (this.overview) this.diagram().reveal(this.overview.event(pointer.offsetX / this.map.clientWidth, this.axis), true);
+    const [{ run, overview }, position] = [this, pointer.offsetX / byId("charts").clientWidth];
+    if (!run || !overview) return;
+    const [time, window] = [Math.max(0, Math.min(1, position)) * run.at[run.count - 1], run.metadata.window];
+    if (this.load && window && this.axis === "time" && (time < window[0] || time > window[1])) this.load(time);
+    else this.diagram().reveal(overview.event(position, this.axis), true);
   }
 }

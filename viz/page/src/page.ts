@@ -1,6 +1,6 @@
 // The viewer's controller. User actions update the view state, and everything on screen is derived from that state.
 
-import { RunAnimation } from "./animation.ts";
+import { type AnimationHost, RunAnimation } from "./animation.ts";
 import { Diagram, type DiagramContent } from "./diagram.ts";
 import { el, byId, querySelector } from "./dom.ts";
 import { type Lanes, lanes } from "./lanes.ts";
@@ -8,9 +8,8 @@ import { type HighlightMode, type Highlights, highlightRelated, violationStart, 
 import { type Link, parseLink } from "./link.ts";
 import * as panel from "./panel.ts";
 import { rows } from "./rows.ts";
-import { NONE, type Run } from "./run.ts";
+import { NONE, type Run, partitionPoint } from "./run.ts";
 import { OverviewWidget } from "./overview_widget.ts";
-import { partitionPoint } from "./timeline.ts";
 import * as toolbar from "./toolbar.ts";
 import { type View, ZOOM, initialView, fromLink, toLink } from "./view.ts";
 import { formatCount, describeAsText, describeExtent } from "./describe.ts";
@@ -22,6 +21,9 @@ const SIDE_BY_SIDE_WIDTH_MIN = 860;
 
 /** The visible part of a run and its event count. */
 type VisibleRun = DiagramContent & { visibleCount: number; view: View };
+
+/** The owner of a page whose runs come from a backend. It also owns the URL. */
+export type PageHost = Pick<AnimationHost, "load" | "paused"> & Pick<panel.Actions, "inspect">;
 
 /** A viewer for one or more runs. Two runs appear side by side if they fit; user actions apply to the active run. */
 export class Page {
@@ -39,7 +41,8 @@ export class Page {
   /** The animation of the active run, if it is shown. */
   private animation: RunAnimation | null = null;
 
-  constructor(private readonly runs: Run[]) {
+  constructor(private readonly runs: Run[], private readonly host?: PageHost) {
+    this.actions.inspect = host?.inspect;
     this.initialViews = runs.map(initialView);
     this.views = [...this.initialViews];
     this.expanded = runs.map((run) => new Uint8Array(run.count));
@@ -53,7 +56,7 @@ export class Page {
       querySelector(elements[1], ".scroll").setAttribute("aria-label", "Events of the other run");
     }
     this.diagrams = elements.map((element, number) => new Diagram(element, number === 0 ? "" : "other-", this.actionsFor(number)));
-    this.overview = new OverviewWidget(() => this.diagram, (node) => this.addLane(node));
+    this.overview = new OverviewWidget(() => this.diagram, (node) => this.addLane(node), host?.load);
     new ResizeObserver(() => this.arrange()).observe(byId("diagrams"));
     this.arrange();
     toolbar.listen(() => this.run, () => this.view, (change) => this.change(change));
@@ -62,13 +65,27 @@ export class Page {
     byId("animate").addEventListener("click", () => this.showAnimation(!this.animation));
     addEventListener("resize", () => this.animation?.redraw());
     matchMedia("(prefers-color-scheme: dark)").addEventListener("change", () => this.animation?.redraw());
+    document.addEventListener("keydown", (key) => this.key(key));
+    if (host) return;
     if (location.hash) this.follow(parseLink(location.hash));
     else this.start();
     // Without a failure to show, the phases are the best overview of a run.
     const hasPhases = this.run.metadata.summaries?.some(([, , { phase }]) => phase !== "");
     if (hasPhases && runs.length === 1 && this.run.metadata.opens_at === undefined && !this.run.metadata.metrics) this.showAnimation(true);
     addEventListener("hashchange", () => this.follow(parseLink(location.hash)));
-    document.addEventListener("keydown", (key) => this.key(key));
+  }
+
+  /** Shows another run. If it is an edit of the current one, the animation keeps its position. */
+  replace(run: Run, isEdit: boolean): void {
+    const { animation } = this;
+    [this.runs[0], this.expanded[0]] = [run, new Uint8Array(run.count)];
+    this.view = this.initialViews[0] = initialView(run, 0);
+    this.update();
+    if (!isEdit && !animation) this.showAnimation(true);
+    const time = isEdit && animation && !run.metadata.window ? animation.time : run.metadata.opens_at;
+    if (time || time === 0 && animation?.event !== NONE) this.animation?.seek(time);
+    if (isEdit && animation) this.animation?.pick({ node: animation.picked.node });
+    this.openAll();
   }
 
   private get run(): Run {
@@ -173,7 +190,7 @@ export class Page {
     if (this.view.nodes.length === 0) this.view.nodes = this.initialViews[this.view.run].nodes;
     this.update(anchor);
     try {
-      history.replaceState(null, "", toLink(this.run, this.view, this.initialViews[this.view.run]));
+      if (!this.host) history.replaceState(null, "", toLink(this.run, this.view, this.initialViews[this.view.run]));
     } catch { /* Some browsers forbid this in local files and frames. The URL then remains unchanged. */ }
   }
 
@@ -185,8 +202,8 @@ export class Page {
     panel.renderEvent(run, view.selected, view.highlight, this.actions);
     toolbar.show(run, view, visibleCount, highlights !== null);
     this.renderRunSelector();
-    byId("extent").textContent = describeExtent(run);
-    byId("extent").hidden = describeExtent(run) === "";
+    byId("extent").textContent = describeExtent(run, this.host !== undefined);
+    byId("extent").hidden = byId("extent").textContent === "";
     this.overview.show(run, view.axis);
     this.diagram.show(this.visibleFor(view), anchor);
     if (this.animation && this.animation.run !== run) this.showAnimation(true);
@@ -197,12 +214,14 @@ export class Page {
     byId("animation").hidden = !isShown;
     byId("animate").ariaPressed = String(isShown);
     this.animation = !isShown ? null : new RunAnimation(this.run, {
+      ...this.host,
       palette: () => this.diagram.palette,
       select: (event) => this.goTo(event),
       reveal: (event) => this.diagram.reveal(event, true),
     });
     this.animation?.goTo(this.view.selected);
-    (this.animation ?? this.overview).redraw();
+    this.animation?.redraw();
+    this.overview.redraw();
   }
 
   /** Returns the visible part of a run, cached by view identity. Every change creates a new view object. */
@@ -335,7 +354,7 @@ export class Page {
 
   private key(key: KeyboardEvent): void {
     const keys = byId<HTMLDialogElement>("keys");
-    if (key.ctrlKey || key.metaKey || key.altKey || keys.open) return;
+    if (key.ctrlKey || key.metaKey || key.altKey || document.querySelector("dialog[open]") || (key.target as HTMLElement).isContentEditable) return;
     if (key.target instanceof HTMLSelectElement || key.target instanceof HTMLInputElement && key.target.type !== "checkbox") {
       if (key.key === "Escape" || key.key === "Enter") key.target.blur();
       return;

@@ -1,9 +1,10 @@
 // The side panel: the verdict, its explanation, the command that reproduces the run, and details of the selected event.
 
 import { el, byId } from "./dom.ts";
-import type { AssertionResult } from "./data.ts";
+import type { AssertionResult, Status, Violation } from "./data.ts";
 import type { HighlightMode } from "./highlight.ts";
 import { NONE, type Run } from "./run.ts";
+import { renderRequests, renderWaterfall } from "./waterfall.ts";
 import { outline } from "./outline.ts";
 import { type DiffLine, changedLines, diffLines, historyOf } from "./history.ts";
 import { faultId, describeMulticast, toText, formatCount, formatMs, nodeName, formatRoles, describeAsText, formatPartition } from "./describe.ts";
@@ -14,7 +15,19 @@ export interface Actions {
   highlight(mode: HighlightMode): void;
   explain(assertion: number): void;
   close(): void;
+  /** Fetches the states and statuses at an event, which the run then does not contain. */
+  inspect?(run: Run, event: number): Promise<Inspection>;
 }
+
+/** The state of a node before and after a step, and the status of each property after it. */
+export interface Inspection {
+  before: string;
+  after: string;
+  statuses: [assertion: string, status: Status][];
+}
+
+/** Maximum number of faults that are listed. */
+const FAULTS_MAX = 12;
 
 const SIGNS = { held: "✔", violated: "✘", pending: "?", not_exercised: "?" };
 /** Display labels, keyed by the verdict in the run's result. */
@@ -46,6 +59,13 @@ export function renderSummary(run: Run, explained: number, actions: Actions): vo
       el("p", { class: "facts", title: result.protocol }, `${result.protocol_brief ?? result.protocol} over ${result.links}`)),
   ];
   parts.push(el("p", { class: `verdict ${result.verdict}` }, el("b", {}, VERDICTS[result.verdict] ?? result.verdict), summary(run)));
+  if (result.stop_reason === "events" || result.stop_reason === "memory") {
+    parts.push(el("p", { class: "warning" }, `The run was cut short by the limit stop.${result.stop_reason}.`));
+  }
+  if (result.panic) {
+    const { message, location, explanation } = result.panic;
+    parts.push(el("section", { class: "violation" }, el("p", { class: "message" }, message), el("p", { class: "facts" }, location ?? ""), ...renderSteps(run, explanation, actions)));
+  }
   const isExplained = assertion !== undefined && hasExplanation(assertion);
   if (isExplained) parts.push(renderViolation(run, assertion, actions));
   const others = result.properties.map((one, index) => [one, index] as const).filter(([, index]) => index !== explained || !isExplained);
@@ -57,11 +77,13 @@ export function renderSummary(run: Run, explained: number, actions: Actions): vo
   // Faults help explain the result, so they precede the other assertions.
   const injected = result.faults.filter((fault) => fault.id);
   if (injected.length > 0) {
-    const list = injected.slice(0, 12).map((fault) => el("li", {},
-      ...faultTarget(run, fault.id), el("span", {}, fault.description), ...partitionGroups(run, fault.id), el("small", {}, ` ${fault.id}${fault.line ? `, line ${fault.line}` : ""}, ${formatFireCount(fault.fired)}`)));
+    const list = injected.slice(0, FAULTS_MAX).map((fault) => el("li", {},
+      ...faultTarget(run, fault.id), el("span", {}, fault.description), ...partitionGroups(run, fault.id), el("small", {}, ` ${fault.id}${fault.line ? `, line ${fault.line}` : ""}, ${formatFireCount(fault.fired)}`),
+      el("p", { class: "warning" }, fault.outside_model ? `The protocol may not tolerate this fault: ${fault.outside_model}` : fault.why_never_fired ?? "")));
+    if (injected.length > FAULTS_MAX) list.push(el("li", { class: "facts" }, `and ${formatCount(injected.length - FAULTS_MAX)} more`));
     parts.push(el("section", {}, el("h3", {}, "Injected faults"), el("ul", { class: "faults" }, ...list)));
   }
-  byId("summary").replaceChildren(...parts, ...expected, renderReproduce(result.reproduce));
+  byId("summary").replaceChildren(...parts, ...expected, ...renderRequests(run, actions.select), renderReproduce(result.reproduce));
 }
 
 /** Renders the target of a fault: the network or the affected nodes, if any. */
@@ -100,10 +122,8 @@ function hasExplanation(assertion: AssertionResult): boolean {
   return Boolean(assertion.violation ?? assertion.explanation);
 }
 
-/** Renders a violated assertion, the violation, and its step-by-step explanation. */
-function renderViolation(run: Run, assertion: AssertionResult, actions: Actions): HTMLElement {
-  const { violation } = assertion;
-  const steps = (violation?.explanation ?? assertion.explanation ?? []).map((reason) => {
+function renderSteps(run: Run, explanation: Violation["explanation"], actions: Actions): HTMLElement[] {
+  const steps = explanation.map((reason) => {
     const event = reason.event === null ? NONE : run.indexOf(reason.event);
     const [time, text] = [reason.at_ns === null ? "" : formatMs(reason.at_ns), reason.text];
     // Background network behavior is rarely the root cause.
@@ -113,12 +133,18 @@ function renderViolation(run: Run, assertion: AssertionResult, actions: Actions)
     return event === NONE ? el("li", {}, el("div", {}, ...content))
       : el("li", {}, el("button", { type: "button", on: { click: () => actions.select(event) } }, ...content));
   });
+  return steps.length > 0 ? [el("h3", {}, "Explanation"), el("ol", {}, ...steps)] : [];
+}
+
+/** Renders a violated assertion, the violation, and its step-by-step explanation. */
+function renderViolation(run: Run, assertion: AssertionResult, actions: Actions): HTMLElement {
+  const { violation } = assertion;
   return el("section", { class: assertion.as_expected ? "violation expected" : "violation" },
     el("h2", {}, el("span", { "aria-hidden": true }, "✘ "), assertion.expect),
     ...(assertion.definition ? [el("p", { class: "definition" }, assertion.definition)] : []),
     ...(violation ? [el("p", { class: "message" }, violation.message)] : []),
     el("p", { class: "facts" }, [assertion.detail, assertion.number, `line ${assertion.line}`, assertion.as_expected && "as expected"].filter(Boolean).join("  ·  ")),
-    ...(steps.length > 0 ? [el("h3", {}, "Explanation"), el("ol", {}, ...steps)] : []));
+    ...renderSteps(run, violation?.explanation ?? assertion.explanation ?? [], actions));
 }
 
 function renderAssertion(assertion: AssertionResult, index: number, actions: Actions): HTMLElement {
@@ -180,12 +206,32 @@ export function renderEvent(run: Run, event: number, mode: HighlightMode, action
     el("p", { class: "message" }, group.length > 1 ? toText(describeMulticast(run, group)) : describeAsText(run, event)),
     ...(fault ? [el("p", { class: "facts" }, run.faultOf(event))] : []),
     el("div", { class: "choice", role: "group", "aria-label": "Highlight mode" }, ...choice),
+    ...renderWaterfall(run, event, actions.select),
     ...some("Cause", cause === NONE ? [] : [cause]),
     ...some("Effects", group.flatMap((one) => run.effects(one))),
     ...some("Affected messages", run.affectedBy(event)),
-    ...renderStatuses(run, event, actions),
-    ...renderState(run, event),
+    ...(actions.inspect && run.node[event] !== NONE ? [renderInspection(run, event, actions.inspect(run, event))] : renderRecorded(run, event, actions)),
   );
+}
+
+function renderRecorded(run: Run, event: number, actions: Actions): HTMLElement[] {
+  const known = historyOf(run).stateAt(event);
+  const missing = run.node[event] === NONE ? [] : [el("p", { class: "facts" }, "This file has no state for this event. Use “view --live” to inspect any event.")];
+  return [...renderStatuses(run, event, actions), ...(known ? renderState(run, event, known) : missing)];
+}
+
+function renderInspection(run: Run, event: number, inspection: Promise<Inspection>): HTMLElement {
+  const container = el("div", {}, "Loading the state…");
+  inspection.then((known) => {
+    const statuses = known.statuses.map(([name, status]) => el("li", { class: status }, ...renderStatus(name, status)));
+    container.replaceChildren(el("h3", {}, "Property status after this event"), el("ul", { class: "statuses" }, ...statuses), ...renderState(run, event, known));
+  }, (error: Error) => container.replaceChildren(error.message));
+  return container;
+}
+
+function renderStatus(name: string, status: Status): (HTMLElement | string)[] {
+  const [sign, label] = STATUS_LABELS[status];
+  return [el("span", { class: "sign", "aria-hidden": true }, sign), name, el("small", {}, ` ${label}`)];
 }
 
 /** Renders each property's status after the event, linked to the event that set that status. */
@@ -193,9 +239,8 @@ function renderStatuses(run: Run, event: number, actions: Actions): HTMLElement[
   const mode = ({ expect, name }: AssertionResult) => {
     const change = historyOf(run).statusAt(expect, event);
     if (!change) return [];
-    const [sign, label] = STATUS_LABELS[change.status];
     const since = run.indexOf(change.event);
-    const content = [el("span", { class: "sign", "aria-hidden": true }, sign), name, el("small", {}, ` ${label}`)];
+    const content = renderStatus(name, change.status);
     const title = since === NONE ? "Since the start of the run" : `Since event ${change.event}`;
     return [el("li", { class: change.status }, since === NONE ? el("span", { title }, ...content)
       : el("button", { type: "button", title, on: { click: () => actions.select(since) } }, ...content))];
@@ -205,9 +250,7 @@ function renderStatuses(run: Run, event: number, actions: Actions): HTMLElement[
 }
 
 /** Renders the event's changes to its node's state, followed by the full state. */
-function renderState(run: Run, event: number): HTMLElement[] {
-  const known = historyOf(run).stateAt(event);
-  if (!known) return [];
+function renderState(run: Run, event: number, known: { before: string; after: string }): HTMLElement[] {
   const lines = diffLines(outline(known.before), outline(known.after));
   const text = (some: DiffLine[], title: string) => el("pre", { tabindex: 0, "aria-label": title },
     ...some.map(({ text, sign }) => el(sign === "+" ? "ins" : sign === "-" ? "del" : "span", {}, text)));

@@ -23,6 +23,17 @@ export interface FaultInterval {
   down: boolean;
 }
 
+/** Returns the number of leading indexes below `length` that satisfy a predicate. */
+export function partitionPoint(length: number, holds: (index: number) => boolean): number {
+  let [low, high] = [0, length];
+  while (low < high) {
+    const middle = (low + high) >> 1;
+    if (holds(middle)) low = middle + 1;
+    else high = middle;
+  }
+  return low;
+}
+
 /** A recorded run. Events are identified by their index into the column arrays. */
 export class Run {
   readonly result: Result;
@@ -130,12 +141,7 @@ export class Run {
     // Fast path: a complete trace has no gaps.
     const guess = id - this.id[0];
     if (guess >= 0 && guess < end && this.id[guess] === id) return guess;
-    let [low, high] = [0, end];
-    while (low < high) {
-      const middle = (low + high) >> 1;
-      if (this.id[middle] < id) low = middle + 1;
-      else high = middle;
-    }
+    const low = partitionPoint(end, (index) => this.id[index] < id);
     return low < end && this.id[low] === id ? low : NONE;
   }
 

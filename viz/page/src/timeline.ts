@@ -1,7 +1,7 @@
 // The state of the whole system over time: the messages in flight and the summary of each node.
 
 import type { StateSummary } from "./data.ts";
-import { NONE, type Run } from "./run.ts";
+import { NONE, type Run, partitionPoint } from "./run.ts";
 
 /** A message between two nodes, with the indexes of its send and of its receipt or loss. */
 export interface Flight {
@@ -13,19 +13,8 @@ export interface Flight {
   isLost: boolean;
 }
 
-/** A summary and the index of the event from which it holds. */
-export type Change = StateSummary & { event: number };
-
-/** Returns the number of leading indexes below `length` that satisfy a predicate. */
-export function partitionPoint(length: number, holds: (index: number) => boolean): number {
-  let [low, high] = [0, length];
-  while (low < high) {
-    const middle = (low + high) >> 1;
-    if (holds(middle)) low = middle + 1;
-    else high = middle;
-  }
-  return low;
-}
+/** A summary with the index of the event and the time from which it holds. */
+export type Change = StateSummary & { event: number; at: number };
 
 /** The data of a run's animation. */
 export class Timeline {
@@ -42,7 +31,7 @@ export class Timeline {
     // An excerpt does not determine how many deliveries a node has made.
     const summaries = run.metadata.summaries ?? (run.metadata.window && []);
     this.changes = Array.from({ length: run.nodes }, () => []);
-    for (const [id, node, summary] of summaries ?? []) this.changes[node]?.push({ ...summary, event: run.indexOf(id) });
+    for (const [id, node, summary, at] of summaries ?? []) this.changes[node]?.push({ ...summary, at, event: id === 0 ? NONE : partitionPoint(run.count, (index) => run.id[index] < id) });
     const sent = new Map<number, Flight>();
     for (let event = 0; event < run.count; event++) {
       const [kind, node, flight] = [run.kindOf(event), run.node[event], sent.get(run.msg[event])];
@@ -56,7 +45,7 @@ export class Timeline {
         if (flight.end === run.count) Object.assign(flight, outcome);
         else this.flights.push({ ...flight, ...outcome });
       } else if (kind === "deliver" && !summaries) {
-        this.changes[node].push({ event, phase: "has delivered", detail: `${this.changes[node].length + 1} delivered` });
+        this.changes[node].push({ event, at: run.at[event], phase: "has delivered", detail: `${this.changes[node].length + 1} delivered` });
       }
     }
     this.phases = [...new Set(summaries?.map(([, , { phase }]) => phase) ?? ["has delivered"])].filter(Boolean);

@@ -15,6 +15,13 @@ const LAYOUT_WORK = 80_000;
 
 export type Point = [x: number, y: number];
 
+/** The position of a node, or of the message that an event sent, in CSS pixels. */
+export interface Target {
+  kind: "node" | "message";
+  index: number;
+  point: Point;
+}
+
 /** A canvas and its size in CSS pixels. */
 export interface Surface {
   ctx: CanvasRenderingContext2D;
@@ -44,8 +51,8 @@ export function phaseColor({ phases }: Timeline, palette: Palette, phase = ""): 
   return index === -1 ? palette.faint : palette.groups[index] ?? `hsl(${index * 137.5} 50% 55%)`;
 }
 
-/** Draws the system after `event`, at a time before the next event. */
-export function drawFrame(surface: Surface, timeline: Timeline, positions: Point[], event: number, time: number): void {
+/** Draws the system after `event`, at a time before the next event. Returns the objects that it has drawn. */
+export function drawFrame(surface: Surface, timeline: Timeline, positions: Point[], event: number, time: number): Target[] {
   const [{ ctx, width, height, palette }, { run }] = [surface, timeline];
   const isLabeled = run.nodes <= LABELED_NODES_MAX;
   const radius = isLabeled ? 15 : Math.max(1, Math.min(9, height / 4 / Math.sqrt(run.nodes)));
@@ -54,7 +61,7 @@ export function drawFrame(surface: Surface, timeline: Timeline, positions: Point
   const faults = run.intervals.filter(({ from, to }) => from <= event && event < to);
   ctx.textAlign = "center";
   if (isLabeled) drawLinks(surface, timeline, points, faults);
-  drawMessages(surface, timeline, points, event, time);
+  const messages = drawMessages(surface, timeline, points, event, time);
   const down = new Set(faults.filter((it) => it.down).map((it) => it.node));
   const faulty = new Set(faults.map((it) => it.node));
   points.forEach(([x, y], node) => {
@@ -73,6 +80,7 @@ export function drawFrame(surface: Surface, timeline: Timeline, positions: Point
     const top = y < height / 2 - 1 ? y - radius + 3 - 14 * lines.length : y + radius + 12;
     lines.forEach((line, index) => drawLabel(surface, line, [x, top + 14 * index], palette.text));
   });
+  return [...points.map((point, index): Target => ({ kind: "node", index, point })), ...messages];
 }
 
 /** Draws the links that a partition cuts. */
@@ -85,13 +93,13 @@ function drawLinks({ ctx, palette }: Surface, { run }: Timeline, points: Point[]
       if (one !== null && other !== null && one < other) addLine(ctx, points[from], points[to]);
     }));
   }
-  [ctx.strokeStyle, ctx.globalAlpha] = [palette.bad, 0.5];
+  [ctx.strokeStyle, ctx.lineWidth] = [palette.bad, 1.5];
   ctx.setLineDash([3, 6]);
   ctx.stroke();
   ctx.restore();
 }
 
-function drawMessages(surface: Surface, timeline: Timeline, points: Point[], event: number, time: number): void {
+function drawMessages(surface: Surface, timeline: Timeline, points: Point[], event: number, time: number): Target[] {
   const [{ ctx, palette }, { run, latency }] = [surface, timeline];
   // A loss is instantaneous, so it remains visible for a while.
   const flights = timeline.flights.filter(({ send, end, isLost }) => send <= event && (event < end || isLost && time <= run.at[end] + latency));
@@ -114,30 +122,43 @@ function drawMessages(surface: Surface, timeline: Timeline, points: Point[], eve
   ctx.fill(dots);
   [ctx.strokeStyle, ctx.lineWidth] = [palette.bad, size / 2];
   ctx.stroke(crosses);
-  if (flights.length > LABELED_MESSAGES_MAX) return;
+  const targets = places.map(([x, y], index): Target => ({ kind: "message", index: flights[index].send, point: [x, y + 12] }));
+  if (flights.length > LABELED_MESSAGES_MAX) return targets;
   // The copies of a multicast share one label.
   for (const [text, place] of new Map(flights.map(({ send }, index) => [run.textOf(send), places[index]]))) drawLabel(surface, text, place, palette.muted);
+  return targets;
 }
 
 /** Draws one band per node. Faults are lines below a band, and a node that is down has no band. */
 export function drawBands({ ctx, width, height, palette }: Surface, timeline: Timeline): void {
   const { run, changes } = timeline;
   const [row, isLabeled] = [height / run.nodes, run.nodes <= LABELED_NODES_MAX];
-  const x = (event: number) => (timeline.timeOf(event) / timeline.duration) * width;
+  const x = (time: number) => (time / timeline.duration) * width;
   const fill = (color: string, from: number, to: number, top: number, rows: number) => {
     ctx.fillStyle = color;
-    ctx.fillRect(x(from), top * row, Math.max(1, x(to) - x(from)), rows * row);
+    // The final state remains visible even if the run's last event caused it.
+    if (to === timeline.duration) ctx.fillRect(Math.min(x(from), width - 6), top * row, width, rows * row);
+    else ctx.fillRect(x(from), top * row, Math.max(1, x(to) - x(from)), rows * row);
   };
   const thickness = isLabeled ? 0.75 : 1;
   changes.forEach((all, node) => {
-    const starts = [{ event: NONE, phase: "" }, ...all.filter((change, index) => change.phase !== all[index - 1]?.phase)];
-    starts.forEach(({ event, phase }, index) => fill(phaseColor(timeline, palette, phase), event, starts[index + 1]?.event ?? run.count, node, thickness));
+    const starts = [{ at: 0, phase: "" }, ...all.filter((change, index) => change.phase !== all[index - 1]?.phase)];
+    starts.forEach(({ at, phase }, index) => fill(phaseColor(timeline, palette, phase), at, starts[index + 1]?.at ?? timeline.duration, node, thickness));
   });
-  for (const { node, from, to, down } of run.intervals) {
+  for (const { node, down, fault, ...events } of run.intervals) {
+    const [from, to] = [timeline.timeOf(events.from), timeline.timeOf(events.to)];
     if (down) fill(palette.paper, from, to, node, 1);
-    if (node !== NONE) fill(palette.bad, from, to, node + 0.75, 0.2);
-    else fill(palette.bad, from, to, run.nodes - 3 / row, 3 / row);
+    for (const it of node === NONE ? separatedNodes(timeline, fault) : [node]) fill(palette.bad, from, to, it + 0.75, 0.2);
   }
+}
+
+/** Returns the nodes that a partition separates from the majority. Any other fault of the network affects all nodes. */
+function separatedNodes({ run, changes }: Timeline, fault: number): number[] {
+  const groups = run.partitionOf(fault)?.groups;
+  if (!groups) return [...changes.keys()];
+  const sizes = new Map<number | null, number>();
+  for (const group of groups) sizes.set(group, (sizes.get(group) ?? 0) + 1);
+  return [...groups.keys()].filter((node) => groups[node] !== null && 2 * (sizes.get(groups[node]) ?? 0) <= run.nodes);
 }
 
 function addLine(path: CanvasPath, from: Point, to: Point): void {

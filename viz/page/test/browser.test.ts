@@ -264,7 +264,7 @@ test("loads and scrolls 100,000 events quickly", { skip }, async (context) => {
 });
 
 test("animates with the keyboard, and follows the selection", { skip }, async () => {
-  const tab = await open("animation", [data(RESULT, LINES, [], { summaries: [[5, 1, { phase: HOSTILE, detail: "term 1" }]] })]);
+  const tab = await open("animation", [data(RESULT, LINES, [], { summaries: [[5, 1, { phase: HOSTILE, detail: "term 1" }, 3 * MS]] })]);
   const picture = () => tab.locator("#topology").evaluate((canvas: HTMLCanvasElement) => canvas.toDataURL());
   await tab.keyboard.press("a");
   assert.ok(await tab.isHidden("#animation"));

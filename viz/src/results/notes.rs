@@ -36,7 +36,7 @@ pub(super) fn conditions(series: &Named<Vec<Case<'_>>>, metric: &str) -> Vec<Str
     );
     if !inclusion.is_empty() {
         note_runs(
-            "that lasted until the time limit, whose count includes any heartbeats until then",
+            "that reached the time limit (their counts include any heartbeats)",
             "stop_reason",
             &|cell| cell == "Time",
         );

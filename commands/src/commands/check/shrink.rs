@@ -38,7 +38,7 @@ pub(super) fn shrink(
     let runs = args.runs.as_path();
     let (text, path) =
         run_directory::read(runs, name, run_directory::RESOLVED).map_err(Error::read)?;
-    let mut sources = files::library_sources(registry);
+    let mut sources = registry.sources();
     let path = path.display().to_string();
     let file = sources.add(path.as_str(), text);
     let overrides = Overrides {

@@ -51,12 +51,6 @@ pub(super) fn export_bundle(
         program: env!("CARGO_PKG_VERSION").to_owned(),
         model: MODEL_VERSION,
     };
-    let archive = pack(
-        &dir,
-        &scenario,
-        &files::library_sources(registry),
-        &reproduce,
-        &versions,
-    );
+    let archive = pack(&dir, &scenario, &registry.sources(), &reproduce, &versions);
     write_file(out, &output, &archive.map_err(Error::read)?, args.force)
 }

@@ -13,7 +13,7 @@ use scenarios::storage::run_directory;
 
 use crate::error::Error;
 use crate::files;
-use crate::saved::time_series::check_reproduced;
+use crate::saved::report::check_reproduced;
 
 /// Builds the graph for the part of a run between `from` and `until`.
 pub fn build_graph(
@@ -34,7 +34,7 @@ pub fn build_graph(
     };
     let (text, path) =
         run_directory::read(root, run, run_directory::RESOLVED).map_err(Error::read)?;
-    let mut sources = files::library_sources(registry);
+    let mut sources = registry.sources();
     let source = sources.add(path.display().to_string(), text);
     // An assertion makes the run take snapshots at the boundaries of the window.
     let overrides = Overrides {

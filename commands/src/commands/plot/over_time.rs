@@ -9,6 +9,7 @@ use std::path::Path;
 
 use engine::trace::{TraceEvent, TraceEventKind, TraceSink};
 use kernel::time::SimTime;
+use playground::time_series::{parse_metrics, sample_points};
 use scenarios::format::{MetricUnit, Overrides, Scenario, TraceLevel as Level, read};
 use scenarios::metrics::{MetricValue, split_label};
 use scenarios::registry::Registry;
@@ -19,7 +20,7 @@ use viz::{Axis, Chart, Point, Series, Shade, Shape, Unit};
 use crate::error::Error;
 use crate::files;
 use crate::plan::require_consent;
-use crate::saved::time_series::{check_reproduced, parse_metrics, sample_points};
+use crate::saved::report::check_reproduced;
 
 /// File name of the table in a run directory.
 const CSV_FILE: &str = "over-time.csv";
@@ -37,14 +38,14 @@ pub fn build_chart(
     for run in runs {
         let (text, path) =
             run_directory::read(root, run, run_directory::RESOLVED).map_err(Error::read)?;
-        let mut sources = files::library_sources(registry);
+        let mut sources = registry.sources();
         let source = sources.add(path.display().to_string(), text);
         let read_result = read(&sources, source, &Overrides::default(), registry.entries());
         let mut scenario = read_result
             .scenario
             .ok_or_else(|| files::unreadable_scenario(&path))?;
         require_consent(&scenario)?;
-        let expressions = parse_metrics(&scenario, requested)?;
+        let expressions = parse_metrics(&scenario, requested).map_err(Error::usage)?;
         let metric_names = expressions
             .iter()
             .map(|(expression, _)| expression.metric.clone());

@@ -5,6 +5,7 @@ mod seeds;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use playground::time_series::parse_metrics;
 use scenarios::registry::Registry;
 
 use crate::args::OverrideArgs;
@@ -17,7 +18,6 @@ use crate::output::console::Console;
 use crate::plan::plan_runs_in_ci;
 use crate::runner::{RunnerArgs, run_all, run_options};
 use crate::saved::bundle::unpack_scenarios;
-use crate::saved::time_series::parse_metrics;
 use crate::shell::{program_name, shell_quote};
 use seeds::{SeedSearchResult, Seeds, find_failing_seed};
 
@@ -83,7 +83,7 @@ pub fn run(out: Console, registry: &Registry, args: &RunArgs) -> Result<Exit, Er
         return Ok(Exit::Success);
     }
     for planned_run in &mut planned {
-        let metrics = parse_metrics(&planned_run.scenario, &args.measure)?;
+        let metrics = parse_metrics(&planned_run.scenario, &args.measure).map_err(Error::usage)?;
         let names = metrics.into_iter().map(|(expression, _)| expression.metric);
         planned_run.scenario.measure.extend(names);
     }

@@ -195,7 +195,7 @@ impl<'a> Sweep<'a> {
         let shard = resolve_shard(args.shard.as_deref(), args.shards)?;
         check_set_and_varied(args)?;
         let text = files::read_scenario(registry, path)?;
-        let mut sources = files::library_sources(registry);
+        let mut sources = registry.sources();
         let mut overrides = plan::register_overrides(&mut sources, &args.overrides);
         // The data files of a built-in scenario are relative to its path in the library.
         let location = files::find_scenario_files(registry, &[path.to_owned()])?.pop();

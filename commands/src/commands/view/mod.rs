@@ -1,5 +1,7 @@
 //! `stormglass view`: writes an HTML page for a run, for sweeps or for a directory of runs.
 
+mod job;
+mod live;
 mod report;
 mod run_index;
 
@@ -19,8 +21,7 @@ use crate::exit::Exit;
 use crate::output::console::Console;
 use crate::output::write::{check_overwrite, write_file};
 use crate::saved::results::results_dir;
-use crate::saved::viewer::Part;
-use crate::saved::viewer::load_run;
+use crate::saved::viewer::{Part, load_run};
 
 /// Arguments of `stormglass view`.
 #[derive(Clone, Debug, Args)]
@@ -28,6 +29,12 @@ pub struct ViewArgs {
     /// Runs, bundles, sweeps, a directory of runs, or `latest`. Two runs are shown side by side, and sweeps share their axes.
     #[arg(default_value = "latest")]
     pub run: Vec<String>,
+    /// Serve the playground on this machine. It reruns SCENARIO whenever that file changes.
+    #[arg(long, value_name = "SCENARIO", conflicts_with_all = ["run", "over_time", "at", "output", "force", "ChartArgs"])]
+    pub live: Option<Option<PathBuf>>,
+    /// Handle one request of the playground from standard input
+    #[arg(long, hide = true, requires = "live")]
+    pub job: bool,
     /// Metrics to plot over time in the viewer, such as `throughput` or `p99(call_latency)`
     #[arg(long, value_name = "METRIC")]
     pub over_time: Vec<String>,
@@ -53,6 +60,11 @@ pub struct ViewArgs {
 
 /// Writes the page.
 pub fn view(out: Console, registry: &Registry, args: &ViewArgs) -> Result<Exit, Error> {
+    match &args.live {
+        Some(file) if args.job => return job::execute(out, registry, file.as_deref()),
+        Some(file) => return live::serve(out, registry, file.as_deref(), args.open),
+        None => (),
+    }
     let dirs: Vec<PathBuf> = args
         .run
         .iter()
@@ -104,7 +116,9 @@ fn render_traces(
     };
     for run in &args.run {
         let (mut loaded_run, dir) = load_run(out, registry, &args.runs, run, part)?;
-        let series = loaded_run.time_series(&args.over_time)?;
+        let series = loaded_run
+            .time_series(&args.over_time)
+            .map_err(Error::usage)?;
         loaded.push((loaded_run, series));
         dirs.push(dir);
     }

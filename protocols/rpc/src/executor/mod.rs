@@ -10,6 +10,7 @@ use alloc::vec::Vec;
 
 use base::link::tcp::ConnectionId;
 use kernel::prelude::*;
+use kernel::protocol::StateSummary;
 use kernel::random::Sampler;
 
 use super::caller::{Caller, CompletedCall, Edge};
@@ -141,6 +142,18 @@ impl<S: Service, T: Clone> Executor<S, T> {
     /// Returns the number of queued and running jobs.
     pub(crate) fn in_flight(&self) -> usize {
         self.jobs.count()
+    }
+
+    /// Describes the queue. The count is rounded, so that a long run has few distinct summaries.
+    pub(crate) fn state_summary(&self) -> StateSummary {
+        let phase = match self.workers.waiting_count() {
+            0..10 => "short queue",
+            _ => "10 or more queued",
+        };
+        StateSummary {
+            phase,
+            ..StateSummary::default()
+        }
     }
 
     /// Handles a timer.

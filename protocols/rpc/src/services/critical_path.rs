@@ -6,12 +6,12 @@
 use alloc::borrow::ToOwned;
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::format;
-use alloc::string::String;
+use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use core::cmp::Reverse;
 use core::ops::Range;
 
-use kernel::port_spec::{Explainer, ViolatedBound};
+use kernel::port_spec::{Explainer, RequestSpan, ViolatedBound};
 use kernel::prelude::*;
 use kernel::property::Observation;
 use kernel::summary::pluralize;
@@ -19,7 +19,7 @@ use kernel::text::Text;
 use kernel::time::{Moment, SimTime, format_instant};
 
 use super::property::Scope;
-use super::{CallSpan, CallStatus, Indication, ServerSpan, ServiceGraph};
+use super::{CallSpan, CallStatus, Indication, ServerSpan, ServerStatus, ServiceGraph};
 use crate::{CallEvent, ErrorCause, IdempotencyKey};
 
 /// The number of finished requests whose spans are kept. A nested call can end after its request.
@@ -110,6 +110,45 @@ impl Explainer<ServiceGraph> for CriticalPath {
         }
         Some((example.end, lines))
     }
+}
+
+/// Returns the span of a call, which has an even ID, or of a server's attempt to handle it, which has the next ID.
+pub(super) fn request_span(indication: &Indication) -> Option<RequestSpan> {
+    let call_id = |subcall: u32| 2 * u64::from(subcall);
+    let waited = |time: SimDuration, place| match time {
+        SimDuration::ZERO => String::new(),
+        _ => format!(", {} {place}", time.rounded()),
+    };
+    Some(match indication {
+        Indication::Called(span) => RequestSpan {
+            request: root(span.key).to_string(),
+            id: call_id(span.key.subcall),
+            parent: span.parent.map(|it| call_id(it) + 1),
+            description: format!(
+                "calls {}: {}{}{}",
+                span.endpoint.as_str(),
+                span.status,
+                waited(span.pool, "for the pool"),
+                waited(span.retries, "before the last attempt")
+            ),
+            duration_ns: span.total.as_nanos(),
+            is_error: error(span).is_some(),
+        },
+        Indication::Served(span) => RequestSpan {
+            request: root(span.key).to_string(),
+            id: call_id(span.key.subcall) + 1,
+            parent: Some(call_id(span.key.subcall)),
+            description: format!(
+                "handles {}: {}{}",
+                span.endpoint.as_str(),
+                span.status,
+                waited(span.queue, "queued")
+            ),
+            duration_ns: span.total.as_nanos(),
+            is_error: span.status != ServerStatus::Ok,
+        },
+        _ => return None,
+    })
 }
 
 const fn root(key: IdempotencyKey) -> IdempotencyKey {

@@ -5,10 +5,12 @@ use alloc::vec;
 use alloc::vec::Vec;
 
 use base::property_table::build_property_specs;
-use kernel::port_spec::{Explainer, MetricSpec, PortSpec, PropertySpec, ViolatedBound};
+use kernel::port_spec::{
+    Explainer, MetricSpec, PortSpec, PropertySpec, RequestSpan, ViolatedBound,
+};
 use kernel::property::{Metric, Property};
 
-use super::critical_path::CriticalPath;
+use super::critical_path::{CriticalPath, request_span};
 use crate::property::{Availability, CallMetrics, Latency};
 use crate::services::property::{ASSERTABLE, METRICS, OnRpc, Scope, Telemetry, checker};
 use crate::services::{Invoke, Keys, ServiceGraph};
@@ -64,6 +66,8 @@ impl PortSpec for ServiceGraph {
             },
         ]
     }
+
+    const SPAN: Option<fn(&Self::Indication) -> Option<RequestSpan>> = Some(request_span);
 
     fn explainer(bound: &ViolatedBound<'_>) -> Option<Box<dyn Explainer<Self>>> {
         Some(Box::new(CriticalPath::new(bound)?))

@@ -28,6 +28,19 @@ pub(super) fn content(trace: &Trace, event: &TraceEvent) -> u64 {
     .hash
 }
 
+/// Returns a hash of the parts of an event that an explanation shows. A difference in another part explains nothing.
+fn appearance(trace: &Trace, event: &TraceEvent) -> u64 {
+    let fields = event.kind.fields();
+    digest(&(
+        event.node,
+        event.kind.name(),
+        fields.peer,
+        fields.fault,
+        fields.text.map(|it| trace.string(it)),
+    ))
+    .hash
+}
+
 /// Two runs, with pairs of corresponding events.
 pub(super) struct Comparison<'a> {
     failing: &'a Trace,
@@ -37,18 +50,27 @@ pub(super) struct Comparison<'a> {
 }
 
 impl<'a> Comparison<'a> {
-    /// Pairs the events that have equal contents: first those that also have equal times, and then the others in order.
+    /// Pairs the events that have equal times and contents, then those that look equal, and then the other equal contents in order.
     pub(super) fn new(failing: &'a Trace, other: &'a Trace) -> Self {
         let mut counterparts = [failing, other].map(|trace| vec![0; trace.events.len()]);
-        let mut unpaired = [failing, other].map(|trace| {
-            let events = trace.events.iter().enumerate();
-            let mut keys: Vec<_> = events
-                .map(|(index, it)| ((content(trace, it), it.at), index))
-                .collect();
-            keys.sort();
-            keys
-        });
-        for _ in 0..2 {
+        for (hash, is_timed) in [
+            (content as fn(_, _) -> u64, true),
+            (appearance, true),
+            (content, false),
+        ] {
+            let unpaired =
+                [(failing, &counterparts[0]), (other, &counterparts[1])].map(|(trace, ids)| {
+                    let events = trace
+                        .events
+                        .iter()
+                        .enumerate()
+                        .filter(|(index, _)| ids[*index] == 0);
+                    let mut keys: Vec<_> = events
+                        .map(|(index, it)| ((hash(trace, it), is_timed.then_some(it.at)), index))
+                        .collect();
+                    keys.sort();
+                    keys
+                });
             let mut candidates = unpaired[1].iter().peekable();
             for (key, left) in &unpaired[0] {
                 while candidates.next_if(|it| it.0 < *key).is_some() {}
@@ -56,10 +78,6 @@ impl<'a> Comparison<'a> {
                     counterparts[0][*left] = other.events[*right].id;
                     counterparts[1][*right] = failing.events[*left].id;
                 }
-            }
-            for (keys, ids) in unpaired.iter_mut().zip(&counterparts) {
-                keys.retain(|(_, index)| ids[*index] == 0);
-                keys.iter_mut().for_each(|((_, at), _)| *at = SimTime::ZERO);
             }
         }
         Comparison {
@@ -137,9 +155,10 @@ impl<'a> Comparison<'a> {
             .other
             .events
             .iter()
-            .filter(|it| matches!(it.kind, Kind::Deliver(_)) && it.at >= start);
-        let relevant = indications
-            .filter(|it| focus.is_mentioned(self.other, it) || focus.nodes.contains(&it.node));
+            .filter(|it| matches!(it.kind, Kind::Deliver(_)));
+        let relevant = indications.filter(|it| {
+            focus.is_mentioned(self.other, it) || it.at >= start && focus.nodes.contains(&it.node)
+        });
         relevant
             .filter(|it| self.is_missing(it, it.at))
             .min_by_key(|it| {

@@ -123,6 +123,18 @@ impl Explainer<'_> {
         let mut selection = Selection::new(scenario, &trace, &focus);
         let mut alternatives = Vec::new();
         let mut steps = self.describe_causes(causes);
+        for fault in focus
+            .indirect_faults(&trace)
+            .into_iter()
+            .filter_map(|it| self.fault(it))
+        {
+            steps.extend(focus.subject.map(|id| {
+                ExplanationStep::note(format!(
+                    "{} affects no message that names {id}, so it may matter only for the timing",
+                    fault.id
+                ))
+            }));
+        }
         for (phrase, change) in self.counterfactuals(causes) {
             let other = self.record(change);
             if target.recurs(&reduced, &other) {
@@ -141,7 +153,9 @@ impl Explainer<'_> {
                 )));
                 let other = other.trace.unwrap_or_default();
                 // Different latencies change every event, so no single difference is the relevant one.
-                if !causes.list.is_empty() {
+                if causes.list.is_empty() {
+                    selection.add_differences(&Comparison::new(&trace, &other), 0);
+                } else {
                     alternatives.extend(self.describe_difference(
                         &trace,
                         &other,
@@ -207,7 +221,12 @@ impl Explainer<'_> {
             details: true,
             limit: usize::try_from(limit).unwrap_or(RECORDED_MAX),
         };
-        rerun_and_evaluate(self.scenario, Some(options), change)
+        rerun_and_evaluate(
+            self.scenario,
+            self.target.subject(self.original),
+            Some(options),
+            change,
+        )
     }
 
     /// Returns the trace of the original run, unless it is nondeterministic.
@@ -441,10 +460,19 @@ event.id <= focus.end && matches!(event.kind, Kind::Crash(fault) | Kind::Fault(f
         selection.add_history();
         let step = |(id, count): (u64, usize)| {
             let event = trace.get(id)?;
-            let repeats = if count > 1 {
-                format!(" (and {} more like it)", count - 1)
-            } else {
-                String::new()
+            let fields = event.kind.fields();
+            let repeats = match count as u64 - 1 {
+                0 => String::new(),
+                others
+                    if fields.msg.is_some()
+                        && (fields.fault.is_some() || fields.reason.is_some()) =>
+                {
+                    format!(
+                        " (the same happened to {})",
+                        pluralize(others, "other message")
+                    )
+                }
+                others => format!(" (and {others} more like it)"),
             };
             let step = ExplanationStep {
                 event: id,

@@ -19,7 +19,7 @@ const STEPS_TARGET: usize = 20;
 /// The number of steps of the affected operation that make a partial history unnecessary.
 const OPERATION_STEPS: usize = 7;
 
-/// The size up to which the explanation of an unmet obligation shows the whole workload.
+/// The number of requests up to which an explanation shows all of them.
 const REQUESTS_MAX: usize = 5;
 
 /// The events and nodes that a failure refers to. An event number of 0 stands for no event.
@@ -34,7 +34,7 @@ pub(super) struct Focus<'a> {
     /// The events of the other involved operations.
     pub(super) related: Vec<u64>,
     pub(super) nodes: &'a [NodeId],
-    subject: Option<&'a str>,
+    pub(super) subject: Option<&'a str>,
 }
 
 impl<'a> Focus<'a> {
@@ -76,13 +76,34 @@ impl<'a> Focus<'a> {
         self.end == u64::MAX
     }
 
+    /// Returns the faults that affect only messages of other operations, if another fault hits a message of the affected one.
+    pub(super) fn indirect_faults(&self, trace: &Trace) -> BTreeSet<u32> {
+        let (mut all, mut direct, mut is_hit) = (BTreeSet::new(), BTreeSet::new(), false);
+        for event in trace.events.iter().take_while(|it| it.id <= self.end) {
+            let fields = event.kind.fields();
+            let Some(fault) = fields.fault else { continue };
+            let is_mentioned = fields.msg.is_some()
+                && [Some(event), trace.get(event.cause)]
+                    .into_iter()
+                    .flatten()
+                    .any(|it| self.is_mentioned(trace, it));
+            all.insert(fault);
+            direct.extend((is_mentioned || fields.msg.is_none()).then_some(fault));
+            is_hit |= is_mentioned;
+        }
+        all.retain(|it| is_hit && !direct.contains(it));
+        all
+    }
+
     /// Returns whether the event's summary contains the ID of the affected operation.
     pub(super) fn is_mentioned(&self, trace: &Trace, event: &TraceEvent) -> bool {
         self.subject
             .zip(event.kind.fields().text)
             .is_some_and(|(id, text)| {
                 let mut suffixes = trace.string(text).split(id).skip(1);
-                suffixes.any(|it| !it.starts_with(char::is_alphanumeric))
+                // `@` starts the number of another incarnation.
+                suffixes
+                    .any(|it| !it.starts_with(|next: char| next.is_alphanumeric() || next == '@'))
             })
     }
 }
@@ -371,17 +392,26 @@ impl<'a> Selection<'a> {
         let is_new = |it: &&TraceEvent| {
             is_step(it) && !is_acknowledgment(it) && !shown.contains(&content(trace, it))
         };
-        // Operations that block each other, as in a deadlock, have no causal link.
-        if focus.is_liveness() {
-            let requests = self
-                .past
-                .iter()
-                .filter(|it| matches!(it.kind, Kind::Request(_)));
-            if requests.clone().count() <= REQUESTS_MAX {
-                self.add(requests);
-            }
+        // Operations that block or contradict each other often have no causal link.
+        let requests = self
+            .past
+            .iter()
+            .filter(|it| matches!(it.kind, Kind::Request(_)));
+        if requests.clone().count() <= REQUESTS_MAX {
+            self.add(requests);
+        } else {
+            self.add(
+                requests
+                    .filter(|it| (it.at, it.kind) == (anchor.at, anchor.kind))
+                    .take(REQUESTS_MAX),
+            );
         }
         let history = if focus.is_liveness() {
+            // An earlier decision, such as a false suspicion, may be the reason for the obligation.
+            let marks = self.past.iter().filter(|it| {
+                it.id < anchor.id && it.node == anchor.node && matches!(it.kind, Kind::Mark(_))
+            });
+            self.add_distinct(marks, 0, 2);
             self.consequences(anchor)
         } else {
             self.happened_before(anchor)

@@ -554,6 +554,15 @@ pub(super) fn describe(fault: &FaultSpec) -> String {
     if let Some(trigger) = &fault.trigger {
         text.push_str(&format!(" {trigger}"));
     }
+    if let FaultKind::Partition { flap, .. }
+    | FaultKind::OneWay { flap, .. }
+    | FaultKind::Bridge { flap, .. }
+    | FaultKind::MajorityRing { flap }
+    | FaultKind::Isolate { flap, .. } = &fault.kind
+        && let Some(flap) = flap
+    {
+        text.push_str(&format!(", flapping ({} down, {} up)", flap.down, flap.up));
+    }
     match fault.end {
         FaultDuration::Forever => (),
         FaultDuration::Until(at) => text.push_str(&format!(", {} {at}", wording.end)),

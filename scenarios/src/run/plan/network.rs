@@ -272,7 +272,11 @@ pub(super) fn fault_reports(scenario: &Scenario) -> Vec<Option<FaultReport>> {
     if !network.delayed_messages.is_empty() {
         all.push(Some(FaultReport {
             id: "network.late".to_owned(),
-            description: "delays the listed messages".to_owned(),
+            description: match network.first_lost_message() {
+                Some(_) => "loses or delays the listed messages",
+                None => "delays the listed messages",
+            }
+            .to_owned(),
             is_optional: false,
             span: None,
             ..FaultReport::default()

@@ -5,6 +5,7 @@ mod telemetry;
 
 use base::link::tcp::{ConnectionId, SocketEvent, SocketRequest, Sockets};
 use kernel::prelude::*;
+use kernel::protocol::StateSummary;
 
 use self::replication::Replication;
 use self::telemetry::{UsageMeter, call_span};
@@ -46,6 +47,10 @@ impl Protocol for Instance {
 
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         self.handle(event, fx);
+    }
+
+    fn state_summary(&self) -> Option<StateSummary> {
+        Some(self.executor.state_summary())
     }
 }
 

@@ -365,7 +365,7 @@ impl Bandwidth {
 /// A fault that delays individual message copies.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DelayedMessages {
-    /// The selected copies and their additional delays.
+    /// The selected copies and their additional delays. A delay of [`SimDuration::MAX`] loses the copy.
     pub copies: MessageScript,
     /// Fault number under which the delays are counted.
     pub number: u32,

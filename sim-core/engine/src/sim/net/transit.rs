@@ -224,6 +224,9 @@ impl AnyEngine<'_> {
         if self.filter_fault(copy, model.fault_numbers.loss, is_lost) {
             return Err(DropReason::Lost(model.fault_numbers.loss));
         }
+        if let (SimDuration::MAX, Some(script)) = (copy.extra_delay, &network.delayed_messages) {
+            return Err(DropReason::Lost(script.number));
+        }
         let is_corrupted = !model.corrupt.is_never() && {
             let draws = keys.corrupt.at(u64::from(from.0), ordinal);
             self.filter_fault(

@@ -6,7 +6,7 @@ use std::io::Write as _;
 use std::path::Path;
 use std::{env, fs, io};
 
-const LIBRARY: &str = "../scenarios/library";
+const LIBRARY: &str = ".";
 
 fn main() -> Result<(), Box<dyn Error>> {
     writeln!(io::stdout(), "cargo::rerun-if-changed={LIBRARY}")?;
@@ -33,6 +33,7 @@ fn main() -> Result<(), Box<dyn Error>> {
 }
 
 /// Returns the names of the entries in a directory, except hidden ones such as `.DS_Store`.
+#[expect(clippy::disallowed_methods, reason = "the caller sorts the paths")]
 fn visible_entries(directory: &Path) -> io::Result<Vec<String>> {
     let mut names = Vec::new();
     for entry in fs::read_dir(directory)? {

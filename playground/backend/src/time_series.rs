@@ -1,9 +1,7 @@
 //! Samples the metrics of a re-executed run over virtual time.
 
 use std::collections::BTreeSet;
-use std::path::Path;
 
-use engine::trace::format_fingerprint;
 use kernel::property::Windowing;
 use kernel::time::{SimDuration, SimTime};
 use scenarios::format::{
@@ -12,49 +10,50 @@ use scenarios::format::{
 };
 use scenarios::metrics::MetricValue;
 use scenarios::run::{self, Run, RunOptions};
-use scenarios::storage::run_directory;
 use viz::view;
 use viz::{Point, Unit};
 
-use crate::error::Error;
-
 /// Number of points per series.
 const POINTS: u64 = 120;
+/// The length from which the events alone give no overview of a run.
+const LONG_RUN_EVENTS: u64 = 10_000;
 
 /// Parses metric names.
+///
+/// # Errors
+/// Returns a message if a metric is unknown.
 pub fn parse_metrics(
     scenario: &Scenario,
     requested: &[String],
-) -> Result<Vec<(MetricExpr, MetricInfo)>, Error> {
-    let expression = |text: &String| scenario.parse_metric(text).map_err(Error::usage);
+) -> Result<Vec<(MetricExpr, MetricInfo)>, String> {
+    let expression = |text: &String| scenario.parse_metric(text);
     requested.iter().map(expression).collect()
 }
 
-/// Checks that re-executing the saved run `name` has reproduced it.
-pub fn check_reproduced(root: &Path, name: &str, run: &Run) -> Result<(), Error> {
-    let (text, _) = run_directory::read(root, name, run_directory::RESULT).map_err(Error::read)?;
-    match text.contains(&format_fingerprint(run.fingerprint)) {
-        true => Ok(()),
-        false => Err(Error::usage(format!(
-            "this plot repeats the run in the simulator, which does not reproduce `{name}`; it ran over UDP or with another build"
-        ))),
-    }
-}
-
 /// Returns time series for the trace viewer: the requested metrics, plus every metric that an assertion checks over
-/// time. Disables tracing in `scenario`.
-pub fn time_series(
+/// time. For a run of many `events`, all other asserted metrics that vary over time are included too. Disables tracing in `scenario`.
+pub(crate) fn time_series(
     scenario: &mut Scenario,
     requested: &[String],
-) -> Result<Vec<view::MetricSeries>, Error> {
+    events: u64,
+) -> Result<Vec<view::MetricSeries>, String> {
     let enabled = scenario.expect.iter().filter(|one| one.is_enabled());
+    let metrics = scenario.port_metrics();
+    let varies = |expression: &MetricExpr| {
+        metrics
+            .iter()
+            .any(|it| it.name == expression.metric && it.windowing != Windowing::WholeRun)
+    };
     let mut names = requested.to_vec();
     names.extend(enabled.filter_map(|assertion| match &assertion.kind {
         AssertionKind::Metric {
             expr: expression,
             window,
             ..
-        } if *window != TimeWindow::WholeRun || expression.statistic.is_some() => {
+        } if *window != TimeWindow::WholeRun
+            || expression.statistic.is_some()
+            || events >= LONG_RUN_EVENTS && varies(expression) =>
+        {
             Some(expression.to_string())
         }
         AssertionKind::Recovery {

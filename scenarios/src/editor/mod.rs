@@ -2,12 +2,16 @@
 //!
 //! The text is usually incomplete while someone types, so this module follows only its brackets and field names.
 
+mod edit;
+
 use std::collections::BTreeSet;
 use std::ops::Range;
 
 use crate::format::{FieldDoc, describe};
 use crate::registry::{Registry, RegistryEntry};
 use crate::syntax::tokens::{Token, Tokens};
+
+pub use edit::{Change, edit, source_of};
 
 /// The path of the top-level struct.
 const ROOT: &str = "scenario";

@@ -6,17 +6,13 @@ macro_rules! library_file {
     ($path:literal) => {
         LibraryFile {
             path: concat!("scenarios/library/", $path),
-            text: include_str!(concat!(
-                env!("CARGO_MANIFEST_DIR"),
-                "/../scenarios/library/",
-                $path
-            )),
+            text: include_str!(concat!(env!("CARGO_MANIFEST_DIR"), "/", $path)),
         }
     };
 }
 
 /// All files, sorted by path.
-pub const FILES: &[LibraryFile] = include!(concat!(env!("OUT_DIR"), "/library.rs"));
+pub static FILES: &[LibraryFile] = include!(concat!(env!("OUT_DIR"), "/library.rs"));
 
 #[cfg(test)]
 mod tests {

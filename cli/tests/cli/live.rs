@@ -1,0 +1,199 @@
+//! `view --live`, through HTTP. `viz/page/test` tests the page.
+
+use std::fs;
+use std::io::{BufRead, BufReader, Write};
+use std::net::TcpStream;
+use std::path::Path;
+use std::process::{Child, Stdio};
+
+use serde_json::{Value, json};
+
+use crate::common::{run_combined, run_successfully, stormglass, temp_dir};
+
+const MULTICAST: &str = r#"Scenario(name: "m", nodes: 3, protocol: BestEffortMulticast, links: Weaker(FairLoss), workload: [(at: "1ms", node: 0, do: Multicast("a"))], expect: ["eventually agreement within 1s"])"#;
+
+struct Server {
+    child: Child,
+    host: String,
+    token: String,
+}
+
+#[expect(clippy::unwrap_used, reason = "any error fails the test")]
+impl Server {
+    /// Serves `text` as the file `m.ron` in `directory`.
+    fn start(directory: &Path, text: &str) -> Server {
+        fs::write(directory.join("m.ron"), text).unwrap();
+        let mut child = stormglass()
+            .args(["view", "-q", "--live", "m.ron"])
+            .current_dir(directory)
+            .stdout(Stdio::piped())
+            .spawn()
+            .unwrap();
+        let url = BufReader::new(child.stdout.take().unwrap())
+            .lines()
+            .next()
+            .unwrap()
+            .unwrap();
+        let parts = Vec::from_iter(url.split('/'));
+        Server {
+            child,
+            host: parts[2].to_owned(),
+            token: parts[3].to_owned(),
+        }
+    }
+
+    fn send(&self, request: &str, headers: &str, body: &str) -> String {
+        let mut stream = TcpStream::connect(&self.host).unwrap();
+        let text = format!(
+            "{request} HTTP/1.1\r\n{headers}\r\nConnection: close\r\nContent-Length: {}\r\n\r\n{body}",
+            body.len()
+        );
+        stream.write_all(text.as_bytes()).unwrap();
+        std::io::read_to_string(stream).unwrap()
+    }
+
+    /// Returns the final reply to a request about the scenario `text`.
+    fn call(&self, name: &str, text: &str, mut parameters: Value) -> Value {
+        let post = |path: &str, body: &str| -> Value {
+            let response = self.send(
+                &format!("POST /{}/{path}", self.token),
+                &format!("Host: {}", self.host),
+                body,
+            );
+            serde_json::from_str(response.split_once("\r\n\r\n").unwrap().1).unwrap()
+        };
+        parameters["document"] = json!({ "path": "m.ron", "text": text });
+        let job = post("jobs", &json!({ name: parameters }).to_string());
+        std::iter::repeat_with(|| post(&format!("jobs/{job}"), ""))
+            .find(|it| it.is_object() && it["progress"].is_null())
+            .unwrap()
+    }
+}
+
+impl Drop for Server {
+    fn drop(&mut self) {
+        let _ = self.child.kill();
+        let _ = self.child.wait();
+    }
+}
+
+#[test]
+fn checks_the_token_the_host_and_the_origin() {
+    let directory = temp_dir();
+    let server = Server::start(directory.path(), MULTICAST);
+    assert!(server.host.starts_with("127.0.0.1:"));
+    let (token, host) = (server.token.as_str(), format!("Host: {}", server.host));
+    for (token, headers, status) in [
+        (token, host.as_str(), "200"),
+        (&token[1..], &host, "403"),
+        (token, "Host: example.com", "403"),
+        (
+            token,
+            &format!("{host}\r\nOrigin: http://example.com"),
+            "403",
+        ),
+        (token, &format!("{host}\r\nOrigin: null"), "403"),
+    ] {
+        let response = server.send(&format!("GET /{token}/file"), headers, "");
+        assert_eq!(response.split(' ').nth(1), Some(status), "{headers}");
+    }
+}
+
+#[test]
+fn uses_only_the_files_and_programs_of_the_named_scenario() {
+    let directory = temp_dir();
+    let [own, other] = ["own.txt", "other.txt"].map(|name| {
+        fs::write(directory.path().join(name), "0 1\n1 2\n0 2\n").unwrap();
+        MULTICAST.replace("nodes", &format!("topology: File({name:?}), nodes"))
+    });
+    let server = Server::start(directory.path(), &own);
+    assert!(server.call("run", &own, json!({}))["result"].is_string());
+    let program = MULTICAST.replace(
+        "BestEffortMulticast, links: Weaker(FairLoss)",
+        r#"ExternalMulticast(program: "sh", mode: Library)"#,
+    );
+    for (text, reason) in [(other, "other.txt"), (program, "cannot choose a program")] {
+        for name in ["run", "search", "sweep", "state", "edit"] {
+            let parameters = json!({ "protocols": [], "with_faults": true, "node": 0, "event": 1, "action": { "drop": { "send": 3 } } });
+            let reply = server.call(name, &text, parameters);
+            assert!(reply["error"].to_string().contains(reason), "{reply}");
+        }
+    }
+}
+
+#[test]
+fn the_command_reproduces_each_action() {
+    let directory = temp_dir();
+    let server = Server::start(directory.path(), MULTICAST);
+    run_successfully(directory.path(), &["run", "m.ron"]);
+    // Events 2 to 4 send the message to nodes 0 to 2.
+    for (action, expected) in [
+        (json!({ "drop": { "send": 3 } }), "node 1 never delivered"),
+        (
+            json!({ "crash_after": { "send": 3 } }),
+            "node 2 never delivered",
+        ),
+        (
+            json!({ "cut": { "nodes": [0, 2], "at_ns": 0 } }),
+            "node 2 never delivered",
+        ),
+        (
+            json!({ "delay": { "send": 4, "by": "2s" } }),
+            "virtual time 2002ms",
+        ),
+    ] {
+        let reply = server.call("edit", MULTICAST, json!({ "action": action }));
+        fs::write(
+            directory.path().join("edited.ron"),
+            reply["result"].as_str().unwrap(),
+        )
+        .unwrap();
+        let (report, _) = run_combined(directory.path(), &["run", "edited.ron"]);
+        assert!(report.contains(expected), "{report}");
+    }
+}
+
+#[test]
+fn actions_combine_with_earlier_faults() {
+    let directory = temp_dir();
+    let server = Server::start(directory.path(), MULTICAST);
+    let mut text = MULTICAST.replace("nodes", "faults: [Chaos()], nodes");
+    let delay = json!({ "delay": { "send": 3, "by": "2ms" } });
+    for action in [
+        &delay,
+        &delay,
+        &json!({ "crash_after": { "send": 3 } }),
+        &json!({ "end_fault": { "fault": 0, "after_ns": 5000 } }),
+    ] {
+        let reply = server.call("edit", &text, json!({ "action": action }));
+        text = reply["result"]
+            .as_str()
+            .unwrap_or_else(|| panic!("{reply}"))
+            .to_owned();
+    }
+    assert!(
+        text.contains(r#"AfterSends(1), for: "5us"), Chaos()"#) && text.contains("by 4ms"),
+        "{text}"
+    );
+}
+
+#[test]
+fn a_plot_varies_the_size_parameter_and_reports_heartbeats() {
+    let directory = temp_dir();
+    let text = MULTICAST
+        .replace("Weaker(FairLoss)", "Assumed(Reliable)")
+        .replace(
+            "nodes: 3",
+            r#"params: {"k": 2}, nodes: "k + 1", stop: (at: "1100ms")"#,
+        );
+    let reply = Server::start(directory.path(), &text).call(
+        "sweep",
+        &text,
+        json!({ "protocols": ["IpMulticast"], "with_faults": false }),
+    );
+    assert!(
+        reply["result"]["charts"][0].to_string().contains("vs. k"),
+        "{reply}"
+    );
+    assert_eq!(reply["result"]["periodic"], json!(["IpMulticast"]));
+}

@@ -1,0 +1,175 @@
+//! `stormglass view --live`: serves the playground on the loopback interface.
+//!
+//! Every path starts with a random token. Below it, `GET file` returns the watched scenario, `POST jobs` starts a
+//! [`Job`] and returns its number, `POST jobs/N` polls that job, and `DELETE jobs/N` ends it.
+
+use std::collections::BTreeMap;
+use std::io::{self, Read};
+use std::net::{Ipv4Addr, SocketAddr, TcpListener};
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use oxhttp::Server;
+use oxhttp::model::{Body, Request, Response, StatusCode};
+use scenarios::registry::Registry;
+use serde_json::json;
+
+use super::job::Job;
+use crate::error::Error;
+use crate::exit::Exit;
+use crate::files::{find_scenario_files, read_scenario};
+use crate::output::console::Console;
+
+const REQUEST_BYTES_MAX: u64 = 4 << 20;
+/// A job that has not been polled for this long belongs to a closed page.
+const JOB_TIMEOUT: Duration = Duration::from_secs(5);
+
+struct LiveServer {
+    address: SocketAddr,
+    token: String,
+    registry: Registry,
+    /// The path of this program. After a rebuild, jobs run the new protocol code.
+    executable: PathBuf,
+    file: Option<PathBuf>,
+    next_job: AtomicU64,
+    jobs: Mutex<BTreeMap<String, Arc<Mutex<Job>>>>,
+}
+
+/// Prints the address of the playground, and serves it until the process is interrupted.
+pub fn serve(
+    out: Console,
+    registry: &Registry,
+    file: Option<&Path>,
+    open: bool,
+) -> Result<Exit, Error> {
+    if let Some(file) = file {
+        if file.is_dir() || file == Path::new("-") {
+            return Err(Error::usage(
+                "`--live` takes one scenario file or the name of a built-in scenario",
+            ));
+        }
+        read_scenario(registry, file)?;
+    }
+    let file = find_scenario_files(registry, file.map(Path::to_owned).as_slice())?.pop();
+    let server = LiveServer::start(registry, file).map_err(Error::io)?;
+    let url = format!("http://{}/{}/", server.address, server.token);
+    out.print(format_args!("{url}\n"));
+    out.note("Open this address in a browser. Press Ctrl-C to stop.");
+    if open {
+        // Some openers return only when the browser exits.
+        std::thread::spawn(move || {
+            super::open_in_browser(Path::new(&url)).map_err(|it| out.report(it))
+        });
+    }
+    loop {
+        std::thread::park_timeout(JOB_TIMEOUT);
+        lock(&server.jobs).retain(|_, job| {
+            !job.try_lock()
+                .is_ok_and(|it| it.polled_at.elapsed() > JOB_TIMEOUT)
+        });
+    }
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+impl LiveServer {
+    fn start(registry: &Registry, file: Option<PathBuf>) -> io::Result<Arc<LiveServer>> {
+        // The HTTP library does not report the port that it gets, so find a free one first.
+        let address = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?.local_addr()?;
+        let token = format!("{:016x}{:016x}", udp::entropy()?, udp::entropy()?);
+        let server = Arc::new(LiveServer {
+            address,
+            token,
+            registry: registry.clone(),
+            executable: std::env::current_exe()?,
+            file,
+            next_job: AtomicU64::new(0),
+            jobs: Mutex::default(),
+        });
+        let shared = server.clone();
+        Server::new(move |request| shared.respond(request))
+            .bind(address)
+            .spawn()?;
+        Ok(server)
+    }
+
+    fn respond(&self, request: &mut Request<Body>) -> Response<Body> {
+        let path = self.authorized_path(request);
+        let (status, subtype, body) = match path.as_deref() {
+            None => (
+                StatusCode::FORBIDDEN,
+                "plain",
+                "use the address that `view --live` printed".to_owned(),
+            ),
+            Some("") => (StatusCode::OK, "html", viz::view::PLAYGROUND.to_owned()),
+            Some(path) => match self.route(request, path) {
+                Ok(body) => (StatusCode::OK, "plain", body),
+                Err(error) => (StatusCode::BAD_REQUEST, "plain", error.to_string()),
+            },
+        };
+        Response::builder()
+            .status(status)
+            .header("content-type", format!("text/{subtype}; charset=utf-8"))
+            .header("cache-control", "no-store")
+            .header("x-content-type-options", "nosniff")
+            .header("x-frame-options", "DENY")
+            .body(body.into())
+            .expect("the headers should be valid")
+    }
+
+    /// Returns the path after the token, unless the request comes from another site. The host reveals DNS rebinding.
+    fn authorized_path(&self, request: &Request<Body>) -> Option<String> {
+        let (headers, address) = (request.headers(), self.address);
+        let is_own = *headers.get("host")? == address.to_string()
+            && headers
+                .get("origin")
+                .is_none_or(|it| *it == format!("http://{address}"));
+        request
+            .uri()
+            .path()
+            .strip_prefix(&format!("/{}/", self.token))
+            .filter(|_| is_own)
+            .map(str::to_owned)
+    }
+
+    fn route(&self, request: &mut Request<Body>, path: &str) -> io::Result<String> {
+        match (
+            request.method().as_str(),
+            path.split_once('/').unwrap_or((path, "")),
+        ) {
+            ("GET", ("file", "")) => {
+                // An editor may replace the file in several steps, so a failed read is not an error.
+                let file = self.file.as_ref().and_then(|it| Some(json!({ "path": it.to_string_lossy(), "text": read_scenario(&self.registry, it).ok()? })));
+                let build = self
+                    .executable
+                    .metadata()
+                    .and_then(|it| it.modified())
+                    .ok()
+                    .map(|it| format!("{it:?}"));
+                Ok(json!({ "file": file, "build": build }).to_string())
+            }
+            ("POST", ("jobs", "")) => {
+                let body = io::read_to_string(request.body_mut().take(REQUEST_BYTES_MAX))?;
+                let job = Job::start(&self.executable, self.file.as_deref(), &body)?;
+                let number = self.next_job.fetch_add(1, Ordering::Relaxed).to_string();
+                lock(&self.jobs).insert(number.clone(), Arc::new(Mutex::new(job)));
+                Ok(number)
+            }
+            ("POST", ("jobs", number)) => {
+                let job = lock(&self.jobs)
+                    .get(number)
+                    .cloned()
+                    .ok_or_else(|| io::Error::other("the request has expired"))?;
+                Ok(lock(&job).poll())
+            }
+            ("DELETE", ("jobs", number)) => {
+                Ok(lock(&self.jobs).remove(number).is_some().to_string())
+            }
+            _ => Err(io::ErrorKind::NotFound.into()),
+        }
+    }
+}

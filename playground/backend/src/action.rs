@@ -1,0 +1,205 @@
+//! Turns the user's actions into edits of the scenario's text.
+
+use std::collections::BTreeMap;
+use std::ops::ControlFlow;
+
+use engine::sim::MessageScript;
+use engine::trace::{TraceEvent, TraceEventKind, TraceSink};
+use kernel::id::NodeId;
+use kernel::time::SimDuration;
+use scenarios::editor::{Change, edit};
+use scenarios::format::{DelayedMessage, FaultKind, MessageSelector, Scenario};
+use scenarios::run::{RunOptions, run_into};
+use serde::Deserialize;
+
+use crate::{Backend, Document, Outcome};
+
+/// An action in the page. `send` is the number of an event of the current run.
+#[derive(Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Action {
+    Crash {
+        node: u32,
+        at_ns: u64,
+    },
+    CrashAfter {
+        send: u64,
+    },
+    Cut {
+        nodes: [u32; 2],
+        at_ns: u64,
+    },
+    /// Restarts a node or heals a partition, this long after the fault has started.
+    EndFault {
+        fault: usize,
+        after_ns: u64,
+    },
+    Drop {
+        send: u64,
+    },
+    Delay {
+        send: u64,
+        by: String,
+    },
+    Request {
+        node: u32,
+        at_ns: u64,
+        operation: String,
+    },
+}
+
+impl Backend<'_> {
+    /// Returns the new text. Fails unless that text is a valid and different scenario.
+    pub(crate) fn edit(&self, mut document: Document, action: Action) -> Outcome {
+        let (_, before) = self.load(&document)?;
+        let apply = |path: &[&str], change| {
+            edit(&document.text, document.variant.as_deref(), path, &change)
+        };
+        // `Chaos` must remain the last fault.
+        let add_fault = |fault| match before
+            .faults
+            .iter()
+            .position(|it| matches!(it.kind, FaultKind::Chaos { .. }))
+        {
+            Some(index) => {
+                let path = ["faults", &index.to_string()];
+                apply(
+                    &path,
+                    Change::Set(format!("{fault}, {}", document.source_of(&path)?)),
+                )
+            }
+            None => apply(&["faults"], Change::Append(fault)),
+        };
+        let delay = |send, by: SimDuration| -> Outcome<_> {
+            let ((message, _), earlier) =
+                (find_send(&before, send)?, &before.network.delayed_messages);
+            let index = earlier.iter().rposition(|it| it.message == message);
+            let extra_delay = index.map_or(by, |it| earlier[it].extra_delay.saturating_add(by));
+            let entry = format!(
+                "\"{}\"",
+                DelayedMessage {
+                    message,
+                    extra_delay
+                }
+            );
+            Ok(match index {
+                Some(index) => apply(&["network", "late", &index.to_string()], Change::Set(entry)),
+                None => apply(&["network", "late"], Change::Append(entry)),
+            })
+        };
+        let time = |ns| format!("\"{}\"", SimDuration::from_nanos(ns));
+        let text = match action {
+            Action::Crash { node, at_ns } => {
+                add_fault(format!("Crash(node: {node}, at: {})", time(at_ns)))
+            }
+            Action::CrashAfter { send } => {
+                let (message, sends) = find_send(&before, send)?;
+                add_fault(format!(
+                    "Crash(node: {}, when: AfterSends({sends}))",
+                    message.from
+                ))
+            }
+            Action::Cut {
+                nodes: [a, b],
+                at_ns,
+            } => add_fault(format!(
+                "Partition(groups: [[{a}], [{b}]], at: {})",
+                time(at_ns)
+            )),
+            Action::EndFault { fault, after_ns } => apply(
+                &["faults", &fault.to_string(), "for"],
+                Change::Set(time(after_ns)),
+            ),
+            Action::Drop { .. } if before.links.is_assumed() => {
+                return Err(
+                    "`Assumed` links never lose a message; first set `links: Reliable`".to_owned(),
+                );
+            }
+            Action::Drop { send } => delay(send, SimDuration::MAX)?,
+            Action::Delay { send, by } => delay(
+                send,
+                by.parse()
+                    .map_err(|_| format!("`{by}` is not a duration such as `10ms`"))?,
+            )?,
+            Action::Request {
+                node,
+                at_ns,
+                operation,
+            } => apply(
+                &["workload"],
+                Change::Append(format!(
+                    "(at: {}, node: {node}, do: {operation})",
+                    time(at_ns)
+                )),
+            ),
+        };
+        document.text = text.ok_or("the text has no place for this change; edit it by hand")?;
+        match self.load(&document)?.1.identity() == before.identity() {
+            true => Err("this does not change the scenario".to_owned()),
+            false => Ok(document.text.into()),
+        }
+    }
+}
+
+/// Returns the message of a send event, and the number of messages that its node has sent up to and including it.
+fn find_send(scenario: &Scenario, event: u64) -> Outcome<(MessageSelector, u64)> {
+    let mut counter = SendCounter {
+        event,
+        ..SendCounter::default()
+    };
+    run_into(
+        scenario,
+        RunOptions {
+            record_all: true,
+            skip_explanations: true,
+            ..RunOptions::default()
+        },
+        &mut counter,
+    );
+    let message = counter
+        .found
+        .ok_or("this event sends no message to another node")?;
+    let own = counter
+        .counts
+        .iter()
+        .filter(|((from, ..), _)| from.0 == message.from);
+    let sends = own.map(|(_, count)| count).sum();
+    Ok((message, sends))
+}
+
+/// Counts messages by sender, receiver and kind, up to one event.
+#[derive(Default)]
+struct SendCounter {
+    event: u64,
+    counts: BTreeMap<(NodeId, NodeId, String), u64>,
+    found: Option<MessageSelector>,
+}
+
+impl TraceSink for SendCounter {
+    fn write_chunk(&mut self, events: &[TraceEvent], strings: &[String]) -> ControlFlow<()> {
+        for event in events {
+            if event.id > self.event {
+                return ControlFlow::Break(());
+            }
+            if let TraceEventKind::Send { to, text, .. } = event.kind
+                && to != event.node
+            {
+                let kind = MessageScript::kind(&strings[text.0 as usize]).to_owned();
+                let count = self
+                    .counts
+                    .entry((event.node, to, kind.clone()))
+                    .or_default();
+                *count += 1;
+                self.found = (event.id == self.event).then_some(MessageSelector {
+                    from: event.node.0,
+                    to: to.0,
+                    kind,
+                    number: *count,
+                });
+            }
+        }
+        ControlFlow::Continue(())
+    }
+
+    fn finish(&mut self, _: u64) {}
+}

@@ -1,0 +1,183 @@
+//! Reads the scenario in the editor, and describes it for the editor and the controls.
+
+use std::ops::Range;
+
+use scenarios::editor::{Change, LanguageService, edit, source_of};
+use scenarios::format::{
+    Diagnostic, Overrides, ReadResult, RegistryEntry, Scenario, Severity, SourceId, Sources, read,
+};
+use serde::Deserialize;
+use serde_json::{Value, json};
+
+use crate::{Backend, Outcome};
+
+/// The largest cluster that the page can draw without becoming unresponsive.
+const NODES_MAX: u32 = 5_000;
+
+/// The contents of the editor.
+#[derive(Clone, Deserialize)]
+pub(crate) struct Document {
+    /// The path to which data files are relative.
+    pub path: String,
+    pub text: String,
+    pub variant: Option<String>,
+}
+
+impl Document {
+    /// Returns a copy in which a top-level field has a new value, in both the base scenario and the selected variant.
+    pub fn with(&self, field: &str, value: &str) -> Outcome<Document> {
+        let set =
+            |text: String, variant| edit(&text, variant, &[field], &Change::Set(value.to_owned()));
+        let text = [None, self.variant.as_deref()]
+            .into_iter()
+            .try_fold(self.text.clone(), set);
+        Ok(Document {
+            text: text.ok_or("the scenario has a syntax error")?,
+            ..self.clone()
+        })
+    }
+
+    pub fn source_of(&self, path: &[&str]) -> Option<String> {
+        source_of(&self.text, self.variant.as_deref(), path)
+    }
+}
+
+impl Backend<'_> {
+    pub(crate) fn sources(&self, document: &Document) -> (Sources, SourceId) {
+        let mut sources = self.registry.sources();
+        sources.readable_files = Some(self.trusted.iter().flat_map(Scenario::data_files).collect());
+        let file = sources.add(&document.path, &document.text);
+        (sources, file)
+    }
+
+    fn read(&self, document: &Document) -> (Sources, SourceId, ReadResult) {
+        let (mut sources, file) = self.sources(document);
+        let overrides = Overrides {
+            variant: document
+                .variant
+                .as_ref()
+                .map(|it| sources.add("variant", it)),
+            ..Overrides::default()
+        };
+        let result = read(&sources, file, &overrides, self.registry.entries());
+        (sources, file, result)
+    }
+
+    /// Returns the scenario if it is valid and may run.
+    pub(crate) fn load(&self, document: &Document) -> Outcome<(Sources, Scenario)> {
+        let (sources, _, result) = self.read(document);
+        let scenario = result
+            .scenario
+            .ok_or_else(|| first_error(&result.diagnostics))?;
+        let program = &scenario.protocol.hosting.program;
+        // The settings include the arguments and the environment.
+        let is_same = |it: &Scenario| {
+            it.protocol_text == scenario.protocol_text && it.protocol.hosting.program == *program
+        };
+        if program.is_some() && !self.trusted.iter().any(is_same) {
+            return Err("the page cannot choose a program or its settings; change `protocol` in the file of `view --live`".to_owned());
+        }
+        if !scenario.protocol.hosting.is_reproducible() {
+            return Err(format!(
+                "this program runs in real time; use `{} run`",
+                self.command
+            ));
+        }
+        if scenario.nodes > NODES_MAX {
+            return Err(format!(
+                "the playground shows at most {NODES_MAX} nodes; use `{} run`",
+                self.command
+            ));
+        }
+        Ok((sources, scenario))
+    }
+
+    /// Like [`Backend::load`], for a sweep or a search. Both change settings, which must not reach a program.
+    pub(crate) fn load_to_vary(&self, document: &Document) -> Outcome<(Sources, Scenario)> {
+        let (sources, scenario) = self.load(document)?;
+        match scenario.protocol.hosting.program {
+            Some(_) => Err(format!(
+                "for an external program, use `{0} sweep` or `{0} check`",
+                self.command
+            )),
+            None => Ok((sources, scenario)),
+        }
+    }
+
+    pub(crate) fn validate(&self, document: &Document) -> Value {
+        let (sources, file, result) = self.read(document);
+        let describe = |it: &Diagnostic| {
+            let [from, to] = to_utf16(
+                sources.text(file),
+                if it.span.source == file {
+                    it.span.range()
+                } else {
+                    0..0
+                },
+            );
+            json!({ "from": from, "to": to, "severity": if it.severity == Severity::Error { "error" } else { "warning" }, "message": it.message() })
+        };
+        json!({
+         "diagnostics": Value::from_iter(result.diagnostics.iter().map(describe)),
+         "variants": Value::from_iter(result.variants.into_iter().map(|it| it.name)),
+         "controls": result.scenario.map(|it| self.controls(document, &it)),
+        })
+    }
+
+    fn controls(&self, document: &Document, scenario: &Scenario) -> Value {
+        let own = &scenario.protocol.entry;
+        let is_alternative = |it: &&RegistryEntry| {
+            it.operation_names().eq(own.operation_names())
+                && own
+                    .properties
+                    .first()
+                    .is_none_or(|first| it.property(first.name).is_some())
+        };
+        let protocols = self
+            .registry
+            .entries()
+            .iter()
+            .filter(is_alternative)
+            .map(|it| match it.info.template.parameters {
+                "" => (it.info.name.to_owned(), it.info.description),
+                parameters => (
+                    format!("{}({parameters})", it.info.name),
+                    it.info.description,
+                ),
+            });
+        let params = scenario
+            .params
+            .iter()
+            .map(|(name, _)| json!([name, document.source_of(&["params", name])]));
+        json!({
+         "seed": scenario.seed.to_string(),
+         "params": Value::from_iter(params),
+         "protocol": document.source_of(&["protocol"]),
+         "protocols": Vec::from_iter(protocols),
+         "operation": document.source_of(&["workload", "0", "do"]).or(own.operation_names().next().map(str::to_owned)),
+        })
+    }
+
+    pub(crate) fn complete(&self, text: &str, cursor: usize) -> Value {
+        let mut offsets = text
+            .char_indices()
+            .flat_map(|(at, it)| std::iter::repeat_n(at, it.len_utf16()));
+        let (word, suggestions) = LanguageService::new(self.registry)
+            .complete(text, offsets.nth(cursor).unwrap_or(text.len()));
+        let [from, to] = to_utf16(text, word);
+        let options = suggestions.iter().map(|it| json!({ "label": it.name, "is_field": it.is_field, "detail": it.detail, "info": it.description }));
+        json!({ "from": from, "to": to, "options": Value::from_iter(options) })
+    }
+}
+
+pub(crate) fn first_error(diagnostics: &[Diagnostic]) -> String {
+    diagnostics
+        .iter()
+        .find(|it| it.severity == Severity::Error)
+        .map(Diagnostic::message)
+        .unwrap_or_default()
+}
+
+fn to_utf16(text: &str, bytes: Range<usize>) -> [usize; 2] {
+    [bytes.start, bytes.end].map(|it| text.get(..it).unwrap_or(text).encode_utf16().count())
+}

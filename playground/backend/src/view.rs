@@ -1,0 +1,73 @@
+//! Runs a scenario for the trace viewer.
+
+use kernel::id::NodeId;
+use kernel::time::SimTime;
+use scenarios::format::TraceLevel;
+use scenarios::run::{RunOptions, excerpt, inspect, playback, run};
+use scenarios::storage::json::run_to_json;
+use serde_json::json;
+
+use crate::{Backend, Document, LoadedRun, Outcome, Reply, failure_time};
+
+/// The number of consecutive events that the page holds.
+const WINDOW_EVENTS: usize = 100_000;
+
+impl Backend<'_> {
+    pub(crate) fn run(&self, document: &Document, at_ns: Option<u64>) -> Outcome {
+        let (sources, mut scenario) = self.load(document)?;
+        scenario.trace = TraceLevel::Off;
+        let run = run(&scenario, RunOptions::default());
+        // Valid names need no quotes in a shell.
+        let command = match scenario.name_and_variant() {
+            (name, None) => format!("{} run {name}.ron", self.command),
+            (name, Some(variant)) => format!("{} run {name}.ron --variant {variant}", self.command),
+        };
+        let result = run_to_json(&sources, &scenario, &run, &command);
+        let opens_at = at_ns
+            .map(SimTime::from_nanos)
+            .or_else(|| failure_time(&scenario, &result));
+        (self.send)(&Reply::Progress("Recording events", 0, None));
+        let playback = match run.metrics.events <= WINDOW_EVENTS as u64 {
+            true => playback(&scenario),
+            false => Some(excerpt(
+                &scenario,
+                opens_at.unwrap_or(SimTime::ZERO),
+                WINDOW_EVENTS,
+            )),
+        };
+        let mut playback = playback
+            .filter(|it| it.fingerprint == run.fingerprint)
+            .ok_or_else(|| {
+                format!("two runs with the same seed differ; see `{command} --check-determinism`")
+            })?;
+        if playback.trace.events.len() > 2 * WINDOW_EVENTS {
+            return Err(format!(
+                "this run has too many faults to draw; use `{command}`"
+            ));
+        }
+        playback.trace.roles = scenario.roles();
+        let mut loaded = LoadedRun {
+            result,
+            playback,
+            is_reproduced: true,
+            scenario: Some(scenario),
+            opens_at,
+        };
+        (self.send)(&Reply::Progress("Sampling metrics", 0, None));
+        let series = loaded.time_series(&[])?;
+        Ok(viz::view::payload(&loaded.viewer_data(&series)).into())
+    }
+
+    pub(crate) fn state(&self, document: &Document, node: u32, event: u64) -> Outcome {
+        let (_, scenario) = self.load(document)?;
+        if node >= scenario.nodes {
+            return Err(format!("node {node} does not exist"));
+        }
+        let ([before, after], statuses) =
+            inspect(&scenario, NodeId(node), event).ok_or("the protocol panicked in this step")?;
+        let statuses = statuses
+            .iter()
+            .map(|it| json!([it.assertion, it.status.as_str()]));
+        Ok(json!({ "before": before, "after": after, "statuses": Vec::from_iter(statuses) }))
+    }
+}

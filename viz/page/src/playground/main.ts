@@ -1,0 +1,179 @@
+// The playground's entry point. Every action changes the document in the editor, and every change starts a new run.
+
+import { decode } from "../data.ts";
+import { formatCount } from "../describe.ts";
+import { byId, el } from "../dom.ts";
+import { stepStart } from "../history.ts";
+import { Page, type PageHost } from "../page.ts";
+import { copyToClipboard } from "../panel.ts";
+import { Run } from "../run.ts";
+import { draft, fromFragment, save, toFragment } from "./address.ts";
+import { type Action, type Analysis, type Job, type ScenarioDocument, call, fetchJson, isLive } from "./backend.ts";
+import { compared, showCost } from "./cost.ts";
+import { Editor } from "./editor.ts";
+import { showGallery } from "./gallery.ts";
+import { showInterference } from "./interference.ts";
+import { showSettings } from "./settings.ts";
+import { showStatus, startTask } from "./task.ts";
+
+/** The pause in typing or dragging after which a run starts, and the period of checks for a changed file, in milliseconds. */
+const [PAUSE_MS, WATCH_MS] = [50, 300];
+
+const { dataset } = document.body;
+const editor = new Editor((isTyping) => {
+  save(editor.document, isTyping);
+  refresh(isTyping);
+});
+/** The run on screen and its document, which is older than the editor's while the run is stale. */
+let shown: { page: Page; run: Run; document: ScenarioDocument } | undefined;
+let analysis: Analysis = { diagnostics: [], variants: [], controls: null };
+let pending = Promise.resolve();
+/** Whether the next run is of a newly opened scenario. */
+let isOpening = true;
+let inspection = new AbortController();
+
+const sleep = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
+
+const host: PageHost = {
+  paused: (animation) => showInterference(animation, apply),
+  load: (time) => refresh(true, Math.round(time)),
+  inspect: (run, event) => {
+    inspection.abort();
+    inspection = new AbortController();
+    return call("state", { document: shown?.document ?? editor.document, node: run.node[event], event: run.id[stepStart(run, event)] }, inspection);
+  },
+};
+
+/** Validates and runs the document. Of a long run, shows the events around `at_ns`. */
+function refresh(waits = false, at_ns?: number): void {
+  const start = performance.now();
+  dataset.stale = "";
+  showStatus("");
+  byId("chart").replaceChildren();
+  pending = startTask("Running", async (job) => {
+    if (waits) await sleep(PAUSE_MS);
+    const source = editor.document;
+    analysis = await call("validate", { document: source }, job);
+    editor.showDiagnostics(analysis.diagnostics);
+    showControls();
+    if (!analysis.controls) throw new Error("The scenario has errors, which are listed below its text.");
+    const run = new Run(await decode(await call("run", { document: source, at_ns }, job)));
+    job.signal.throwIfAborted();
+    const isEdit = !isOpening && shown?.document.path === source.path && shown.document.variant === source.variant;
+    isOpening = false;
+    if (!isEdit) compared.clear();
+    shown = { page: shown?.page ?? new Page([run], host), run, document: source };
+    shown.page.replace(run, isEdit);
+    document.title = `${run.result.scenario} – Stormglass`;
+    dataset.fingerprint = run.result.fingerprint;
+    delete dataset.stale;
+    performance.measure("update", { start });
+    if (!byId("cost").hidden) plot();
+  });
+}
+
+function showControls(): void {
+  showSettings(analysis, editor.document.variant, (variant) => editor.update({ variant }), set);
+  const [input, example] = [byId<HTMLInputElement>("operation"), analysis.controls?.operation ?? ""];
+  if (analysis.controls && input.defaultValue !== example) input.value = input.defaultValue = example;
+  input.disabled = example === "";
+}
+
+/** Replaces the text with the backend's edited version. */
+function edit(request: (job: Job) => Promise<string>): void {
+  pending = startTask("Editing", async (job) => {
+    editor.update({ text: await request(job) });
+    save(editor.document, true);
+  });
+}
+
+function set(path: string[], value: string): void {
+  // Comparing a protocol with the original one is the usual reason to plot.
+  if (path[0] === "protocol" && compared.size === 0 && analysis.controls?.protocol) compared.add(analysis.controls.protocol);
+  edit((job) => call("set", { document: editor.document, path, value }, job));
+}
+
+function apply(action: Action): void {
+  if ("stale" in dataset) showStatus("The run on screen is out of date.");
+  else edit((job) => call("edit", { document: editor.document, action }, job));
+}
+
+/** Waits for the current edit and its run, which new work would cancel. */
+async function settle(): Promise<void> {
+  for (let awaited; awaited !== pending;) await (awaited = pending);
+}
+
+function plot(): void {
+  showStatus("");
+  startTask("Measuring", (job) => showCost(editor.document, analysis.controls, plot, job));
+}
+
+async function search(job: Job): Promise<void> {
+  showStatus("");
+  const found = await call("search", { document: editor.document }, job);
+  if ("text" in found) {
+    open({ text: found.text, variant: null });
+    showStatus(`Run ${found.runs} of the search violated ${found.property}. The editor shows the minimized scenario. Undo restores the original.`);
+  } else {
+    const unchecked = found.unchecked.length > 0 ? ` Not checked under random faults: ${found.unchecked.join("; ")}.` : "";
+    const isViolated = shown?.run.result.properties.some((it) => it.verdict === "violated");
+    showStatus(`${isViolated ? "The run on screen already violates an assertion. No other failure" : "No failure"} in ${formatCount(found.runs)} runs with random faults, of which ${formatCount(found.inconclusive)} were inconclusive.${unchecked}`);
+  }
+}
+
+function open(source: Partial<ScenarioDocument>): void {
+  byId("cost").hidden = isOpening = true;
+  editor.update(source);
+}
+
+function download(): void {
+  const href = URL.createObjectURL(new Blob([editor.document.text]));
+  el("a", { href, download: `${shown?.run.result.scenario ?? "scenario"}.ron` }).click();
+}
+
+type Watched = { file: Omit<ScenarioDocument, "variant"> | null; build: string | null };
+
+/** Loads the file of `view --live` whenever it changes, and reruns after the program is rebuilt. */
+async function watch(known: Watched): Promise<void> {
+  for (;;) {
+    await sleep(WATCH_MS);
+    const { file, build } = await fetchJson<Watched>("GET", "file");
+    if (file && file.text !== known.file?.text) {
+      editor.update(file.path === editor.document.path ? file : { ...file, variant: null });
+      showStatus("The file has changed. Undo restores the previous text.");
+    } else if (build && build !== known.build) refresh();
+    known = { file: file ?? known.file, build };
+  }
+}
+
+/** Opens the link, or else the watched file, the draft or the first scenario of the gallery. */
+async function start(): Promise<void> {
+  const watched = isLive ? await fetchJson<Watched>("GET", "file") : null;
+  if (watched) watch(watched).catch(showStatus);
+  const fragment = location.hash || (watched?.file ? null : draft());
+  if (fragment) {
+    // Undo leads from a link back to the draft, which the next edit overwrites.
+    const [linked, previous] = [await fromFragment(fragment), await fromFragment(draft() ?? "").catch(() => null)];
+    if (previous && previous.text !== linked.text) open(previous);
+    open(linked);
+    if (watched?.file && watched.file.text.replaceAll("\r", "") !== editor.document.text) showStatus("This text is from the link, and differs from the file on disk.");
+  } else if (watched?.file) open(watched.file);
+  else {
+    const [first] = await call("gallery", {});
+    if (!first) throw new Error("Write a scenario, or pass a file to “view --live”.");
+    open(await call("open", first));
+  }
+}
+
+byId("animation").append(byId("interfere"));
+byId("browse").onclick = () => showGallery((name) => call("open", { name }).then(open, showStatus)).catch(showStatus);
+byId("plot").onclick = () => settle().then(plot);
+byId("search").onclick = () => settle().then(() => startTask("Searching", search));
+byId("rerun").onclick = () => refresh();
+byId("download").onclick = download;
+byId("share").onclick = () => copyToClipboard(byId("share"), new URL(toFragment(editor.document), location.href).href);
+addEventListener("hashchange", () => fromFragment(location.hash).then(open, (error) => {
+  save(editor.document, false);
+  showStatus(error);
+}));
+startTask("Loading", start);

@@ -1,0 +1,33 @@
+// The controls above the editor: the variant, the protocol, the seed and the parameters.
+
+import { byId, el } from "../dom.ts";
+import type { Analysis } from "./backend.ts";
+
+/** Maximum number of parameters that get a control. */
+const PARAMS_MAX = 24;
+
+/** Renders the controls. An invalid scenario keeps the previous ones. */
+export function showSettings({ variants, controls }: Analysis, variant: string | null, setVariant: (name: string | null) => void, set: (path: string[], value: string) => void): void {
+  const container = byId("settings");
+  const focused = container.querySelector<HTMLInputElement>(":focus")?.name;
+  const labels: Element[] = [];
+  const add = (name: string, value: string, change: (value: string) => void, options?: [value: string, label: string][]) => {
+    if (options?.every(([it]) => it !== value)) options.push([value, value]);
+    const control = options ? el("select", { name }, ...options.map(([it, label]) => new Option(label, it))) : el("input", { name, spellcheck: "false" });
+    control.value = value;
+    control.onchange = () => change(control.value);
+    labels.push(el("label", {}, `${name} `, control));
+  };
+  if (variants.length > 0 || variant !== null) add("Variant", variant ?? "", (name) => setVariant(name || null), ["", ...variants].map((it) => [it, it || "none"]));
+  if (controls) {
+    if (controls.protocol) add("Protocol", controls.protocol, (value) => set(["protocol"], value), controls.protocols.map(([it, description]) => [it, `${it}: ${description}`]));
+    add("Seed", controls.seed, (value) => set(["seed"], value));
+    for (const [name, source] of controls.params.slice(0, PARAMS_MAX)) {
+      add(name, source?.replace(/^"|"$/g, "") ?? "", (value) => set(["params", name], /^(-?[\d.]+|true|false|".*")$/.test(value) ? value : JSON.stringify(value)));
+    }
+  } else {
+        labels.push(...container.querySelectorAll("label:not(:has([name=Variant]))"));
+}
+  container.replaceChildren(...labels);
+  if (focused) container.querySelector<HTMLElement>(`[name="${CSS.escape(focused)}"]`)?.focus();
+}

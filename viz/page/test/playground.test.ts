@@ -1,0 +1,258 @@
+// Browser tests of the playground, on both backends. The native command is the reference for every fingerprint.
+
+import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { after, test } from "node:test";
+import { gzipSync } from "node:zlib";
+import { type Page, chromium } from "playwright-core";
+import { type Host, command, root, serveLive, serveSite, siteFile } from "./hosts.ts";
+
+const skip = command ? false : "STORMGLASS does not name the command";
+const directory = mkdtempSync(join(tmpdir(), "stormglass-playground-"));
+const file = join(directory, "scenario.ron");
+const STARTER = readFileSync(`${root}scenarios/library/multicast/crash-the-sender.ron`, "utf8");
+
+after(() => rmSync(directory, { recursive: true }));
+
+const link = (text: string) => `#${new URLSearchParams({ text })}`;
+const textOf = (tab: Page) => tab.evaluate(() => new URLSearchParams(location.hash.slice(1)).get("text") ?? "");
+const fingerprintOf = (tab: Page) => tab.getAttribute("body", "data-fingerprint");
+const sees = (tab: Page, selector: string, text: RegExp) => tab.locator(selector, { hasText: text }).first().waitFor();
+const median = (values: number[]) => values.toSorted((a, b) => a - b)[values.length >> 1];
+
+/** Performs an action, and waits for the run that it starts. */
+async function rerun(tab: Page, action: () => Promise<unknown>): Promise<void> {
+  await tab.evaluate(() => {
+    document.body.dataset.fingerprint = "";
+    document.getElementById("status")?.classList.remove("error");
+  });
+  await action();
+  await tab.waitForFunction(() => document.body.dataset.fingerprint && !("stale" in document.body.dataset) || document.querySelector("#status.error"));
+  assert.deepEqual(await tab.locator("#status.error").allInnerTexts(), []);
+}
+
+const follow = (tab: Page, fragment: string) => tab.evaluate((it) => (location.hash = it), fragment);
+const visit = (tab: Page, fragment: string) => rerun(tab, () => follow(tab, fragment));
+const click = (tab: Page, selector: string) => rerun(tab, () => tab.click(selector));
+const set = (tab: Page, name: string, value: string) => rerun(tab, () => tab.fill(`[name=${name}]`, value).then(() => tab.keyboard.press("Enter")));
+
+async function type(tab: Page, text: string): Promise<void> {
+  await tab.press(".cm-content", "ControlOrMeta+a");
+  await tab.keyboard.insertText(text);
+}
+
+/** Checks that `stormglass run` reproduces the run on screen from the editor's text. */
+async function assertReproduces(tab: Page): Promise<void> {
+  writeFileSync(file, await textOf(tab));
+  assert.match(spawnSync(command, ["run", file], { cwd: directory, encoding: "utf8" }).stdout, new RegExp(`fingerprint ${await fingerprintOf(tab)}`));
+}
+
+/** Defines a test that starts with the first run on screen. */
+function testOn(serve: () => Promise<Host>, name: string, body: (tab: Page) => Promise<void>): void {
+  test(name, { skip }, async (context) => {
+    const [host, browser] = [await serve(), await chromium.launch({ executablePath: process.env.CHROMIUM ?? "/usr/bin/chromium", args: ["--disable-gpu"] })];
+    context.after(() => browser.close().then(host.stop));
+    const [tab, errors] = [await browser.newPage({ viewport: { width: 1440, height: 900 } }), [] as string[]];
+    tab.setDefaultTimeout(120_000);
+    tab.on("pageerror", (error) => errors.push(String(error)));
+    tab.on("request", (request) => request.url().includes(new URL(host.url).origin) || errors.push(request.url()));
+    await rerun(tab, () => tab.goto(host.url));
+    await body(tab);
+    assert.deepEqual(errors, []);
+  });
+}
+
+function testBoth(name: string, body: (tab: Page) => Promise<void>): void {
+  testOn(serveSite, `site: ${name}`, body);
+  testOn(serveLive, `live: ${name}`, body);
+}
+
+testBoth("breaks a multicast, fixes it and compares the costs, with a keyboard", async (tab) => {
+  const tabTo = async (selector: string) => {
+    for (let presses = 0; await tab.locator(`${selector}:focus`).count() === 0; presses++) {
+      assert.ok(presses < 100, `${selector} is unreachable`);
+      await tab.keyboard.press("Tab");
+    }
+  };
+  await tabTo("#crash-after");
+  await rerun(tab, () => tab.keyboard.press("Enter"));
+  assert.match(await tab.innerText(".violation"), /agreement[^]*node 0 crashed/);
+  await tabTo("[name=Protocol]");
+  await rerun(tab, () => tab.keyboard.press("E"));
+  assert.match(await tab.innerText("#summary"), /EagerMulticast[^]*Passed/);
+  await tabTo("#plot");
+  await tab.keyboard.press("Enter");
+  const chart = decodeURIComponent(await tab.getAttribute("#chart img", "src") ?? "");
+  for (const text of ["BestEffortMulticast", "EagerMulticast", "per request"]) assert.ok(chart.includes(text), text);
+});
+
+testBoth("reruns after a change of the scenario, a parameter, the seed or the text", async (tab) => {
+  await tab.click("#browse");
+  await click(tab, "#scenarios button:has(b:text-is('push'))");
+  const seen = new Set([await fingerprintOf(tab)]);
+  for (const change of [() => set(tab, "n", "12"), () => set(tab, "Seed", "5"), () => rerun(tab, () => type(tab, STARTER))]) {
+    await change();
+    await assertReproduces(tab);
+    seen.add(await fingerprintOf(tab));
+  }
+  assert.equal(seen.size, 4);
+});
+
+testBoth("a plot waits for an edit, and a link keeps the draft", async (tab) => {
+  await tab.fill("[name=n]", "9");
+  await tab.click("#plot");
+  await tab.waitForSelector("#chart img");
+  assert.match(await tab.textContent("#summary") ?? "", /9 nodes/);
+  await visit(tab, "#scenario=push");
+  await rerun(tab, () => tab.reload());
+  await click(tab, "#undo");
+  assert.match(await textOf(tab), /"n": 9/);
+});
+
+testBoth("offers diagnostics, completion and help", async (tab) => {
+  await tab.hover(".tok-typeName:text-is('BestEffortMulticast')");
+  await sees(tab, ".help", /multicast/i);
+  await type(tab, STARTER.replace("latency", "/* 🌩 */ latenci"));
+  await sees(tab, "#problems", /latenci[^]*latency/);
+  assert.equal(await tab.innerText(".cm-lintRange-error"), "latenci");
+  await type(tab, "Scenario(protocol: Eag");
+  await tab.keyboard.press("e");
+  await sees(tab, ".cm-tooltip-autocomplete", /EagerMulticast/);
+});
+
+testBoth("plays, steps, and shows the roles and the state of nodes", async (tab) => {
+  await visit(tab, "#scenario=raft");
+  assert.match(await tab.innerText("#legend"), /follower[^]*candidate[^]*leader/);
+  await tab.click("#play");
+  await sees(tab, "#clock", /^[1-9]/);
+  await tab.click("#play");
+  await tab.fill("#slider", "0.5");
+  await tab.click("#forward");
+  await sees(tab, "#event", /current_term/);
+});
+
+testBoth("each action is an edit that can be reproduced, shared and undone", async (tab) => {
+  await visit(tab, link(STARTER.replace("Assumed(Reliable)", "Reliable")));
+  const actions = Object.entries({
+    "#drop": /late: \["0->1 .*lost"\]/, "#delay": /late: .*10ms/, "#request": /Multicast.*Multicast/, "#crash": /Crash\(node: 0/, "#cut": /Partition/,
+  });
+  const [text, fingerprint] = [await textOf(tab), await fingerprintOf(tab)];
+  for (const [button, edit] of actions) {
+    await click(tab, button);
+    assert.match(await textOf(tab), edit);
+    assert.notEqual(await fingerprintOf(tab), fingerprint);
+    await assertReproduces(tab);
+    await click(tab, "#undo");
+    assert.deepEqual([await textOf(tab), await fingerprintOf(tab)], [text, fingerprint]);
+  }
+  for (const button of ["#cut", "#cut:has-text('Heal')", "#crash", "#crash:has-text('Restart')"]) await click(tab, button);
+  assert.match(await textOf(tab), /Partition.*for.*Crash.*for/);
+  const shared = await fingerprintOf(tab);
+  await tab.evaluate(() => localStorage.clear());
+  await rerun(tab, () => tab.reload());
+  assert.equal(await fingerprintOf(tab), shared);
+});
+
+testBoth("a search opens its minimized failure, shows progress and can be canceled", async (tab) => {
+  await click(tab, "#search");
+  assert.match(await tab.innerText(".violation"), /agreement/);
+  assert.equal((await textOf(tab)).match(/Crash\(/g)?.length, 1);
+  await assertReproduces(tab);
+  await visit(tab, "#scenario=raft");
+  await tab.click("#search");
+  await sees(tab, "#activity", /run \d+ of/);
+  await tab.click("#cancel");
+  await sees(tab, "#status", /Canceled/);
+});
+
+testBoth("a long run opens at its problem, with metrics and waterfalls", async (tab) => {
+  await visit(tab, link(readFileSync(`${root}viz/page/test/cache-outage.ron`, "utf8")));
+  assert.equal(await tab.innerText("#clock"), "25000.000 ms");
+  assert.match(await tab.innerText("#charts"), /success_ratio/);
+  const extent = await tab.innerText("#extent");
+  await tab.click("text=Slowest request");
+  assert.match(await tab.innerText(".waterfall"), /web[^]*app[^]*db/);
+  await rerun(tab, () => tab.fill("#slider", "0.05"));
+  assert.notEqual(await tab.innerText("#extent"), extent);
+});
+
+testBoth("an endless run can be canceled, and keeps the text", async (tab) => {
+  const endless = `Scenario(name: "endless", nodes: 5, protocol: Raft, stop: (at: "100000000s", when: Never, events: 1000000000000))`;
+  await type(tab, endless);
+  await sees(tab, "#activity", /taking long/);
+  await tab.click("#cancel");
+  await sees(tab, "#status", /Canceled/);
+  await tab.goto(tab.url().split("#")[0]);
+  await sees(tab, ".cm-content", /endless/);
+  await rerun(tab, () => type(tab, STARTER));
+});
+
+testBoth("a hostile link runs no script, starts no program and reads no file", async (tab) => {
+  const [markup, marker, secret] = ["</script><img src=x onerror=alert(1)>", join(directory, "started"), join(directory, "secret.csv")];
+  await visit(tab, link(STARTER.replace("hello", markup).replace("A basic", markup)));
+  assert.equal(await tab.locator("img").count(), 0);
+  writeFileSync(secret, "classified");
+  const fragments = [
+    "#%", "#scenario=../../etc/passwd", link("(".repeat(50_000)), link(STARTER.replace('"n": 5', '"n": 1000000')),
+    link(STARTER.replace("faults: []", `topology: File("${secret}")`)),
+    link(STARTER.replace("BestEffortMulticast", `ExternalMulticast(program: "touch", args: ["${marker}"], mode: Library)`)),
+  ];
+  for (const fragment of fragments) {
+    await visit(tab, link(STARTER));
+    await follow(tab, fragment);
+    await sees(tab, "#status.error", /./);
+    assert.doesNotMatch(await tab.innerText("body"), /classified/);
+  }
+  assert.ok(!existsSync(marker));
+  await click(tab, "#undo");
+  assert.equal(await textOf(tab), STARTER);
+});
+
+testOn(() => (writeFileSync(file, STARTER), serveLive(file)), "live: reruns when the file changes", async (tab) => {
+  await rerun(tab, async () => writeFileSync(file, STARTER.replace('"n": 5', '"n": 7')));
+  assert.match(await tab.innerText("#summary"), /7 nodes/);
+});
+
+// No built-in protocol panics, so the test corrupts the worker, which traps as it does after a panic.
+testOn(serveSite, "site: recovers from a trap", async (tab) => {
+  for (const worker of tab.workers()) await worker.evaluate(() => void (TextDecoder.prototype.decode = () => { throw new WebAssembly.RuntimeError("unreachable"); }));
+  await type(tab, `${STARTER}// mine`);
+  await sees(tab, "#status.error", /crashed/);
+  await click(tab, "#rerun");
+  assert.match(await textOf(tab), /mine$/);
+});
+
+test("the first load is at most 4 MB compressed", { skip }, (context) => {
+  const bytes = gzipSync(siteFile("index.html")).length + gzipSync(siteFile("stormglass.wasm")).length;
+  context.diagnostic(`${bytes} bytes`);
+  assert.ok(bytes <= 4e6);
+});
+
+// The times depend on the machine, so the last two tests only print them.
+testOn(serveSite, "library: every variant has its native fingerprint", async (tab) => {
+  const tables = ["fingerprints", "fingerprints_of_long_runs"].map((it) => readFileSync(`${root}tests/suite/golden/${it}.snap`, "utf8"));
+  const times = [];
+  for (const [, name, variant, fingerprint] of tables.join("").matchAll(/^([\w-]+)(?:\/(\S+))? +\d+ +(\S+)$/gm)) {
+    await visit(tab, `#scenario=${name}${variant ? `&variant=${variant}` : ""}`);
+    assert.equal(await fingerprintOf(tab), fingerprint, `${name} ${variant}`);
+    times.push(await tab.evaluate(() => performance.getEntriesByName("update").at(-1)?.duration ?? NaN));
+  }
+  assert.ok(times.length > 300);
+  console.log(`median update of ${times.length} variants: ${median(times).toFixed()} ms`);
+});
+
+testOn(serveSite, "site: animates gossip on 1,000 nodes", async (tab) => {
+  await visit(tab, "#scenario=push");
+  await set(tab, "n", "1000");
+  await tab.click("#play");
+  const frames = await tab.evaluate(async () => {
+    const times = [];
+    while (document.getElementById("play")?.textContent === "Pause") times.push(await new Promise(requestAnimationFrame));
+    return times.slice(1).map((it, index, all) => it - (all[index - 1] ?? it));
+  });
+  assert.equal(await tab.inputValue("#slider"), "1");
+  console.log(`median frame: ${median(frames).toFixed()} ms, longest: ${Math.max(...frames).toFixed()} ms`);
+});
