@@ -428,7 +428,7 @@ See also:
     /// Explain a run, an event or an error code, or search the reference
     #[command(arg_required_else_help = true)]
     Explain(ExplainArgs),
-    /// Check a recorded operation history (Jepsen, Porcupine) for linearizability
+    /// Check a recorded operation history (Jepsen, Porcupine) for linearizability or isolation
     #[command(arg_required_else_help = true)]
     #[command(name = "check-history")]
     CheckHistory(CheckHistoryArgs),

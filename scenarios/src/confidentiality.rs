@@ -47,7 +47,8 @@ pub(crate) fn first_capture(scenario: &Scenario, counts: &[FaultCount]) -> Optio
 /// Returns the verdict of a run whose faults have the given counts.
 pub(crate) fn check(scenario: &Scenario, counts: &[FaultCount]) -> PropertyVerdict {
     let links = scenario.links;
-    let has_tls = matches!(links.layer(), Some(LinkLayerSpec::Tcp(tcp)) if tcp.tls != Tls::Off);
+    let has_tls = scenario.protocol.instrumentation.has_tls
+        || matches!(links.layer(), Some(LinkLayerSpec::Tcp(tcp)) if tcp.tls != Tls::Off);
     let mut violated_at = None;
     let result = match first_capture(scenario, counts) {
         None => CheckResult::NotExercised,

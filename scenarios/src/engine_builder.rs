@@ -213,6 +213,7 @@ fn build_simulation<'s, N: Node<Offers: PortSpec>>(
         None => Sim::new(setup, program),
         Some(instance) => Sim::real_time(setup, instance, program),
     };
+    sim.use_port_spec();
     for ScheduledJob {
         job,
         numbered,

@@ -5,6 +5,9 @@ use crate::format::MarkInfo;
 /// The mark of a restart at which writes that were not synced turn out to be lost or torn.
 pub(crate) const UNSYNCED_WRITES_LOST: &str = "unsynced_writes_lost";
 
+use crate::format::Scenario;
+use crate::run::Run;
+
 /// The marks that can occur with any protocol.
 pub const COMMON: &[MarkInfo] = &[
     mark("link_retransmitted", "a link retransmitted a message"),
@@ -61,9 +64,20 @@ pub const COMMON: &[MarkInfo] = &[
         "tcp_zero_window",
         "a TCP sender stopped because the receive window was full",
     ),
+    mark(
+        "tcp_congestion",
+        "a loss slowed a TCP sender; the model is Reno, and CUBIC or BBR would recover faster on a long, fast path",
+    ),
+    mark(
+        "tcp_window_limited",
+        "the fixed `window` may have limited a TCP transfer; Linux would grow its buffers to several MiB",
+    ),
     mark("tcp_reset", "a TCP connection was reset by its peer"),
     mark("tcp_refused", "a TCP connection was refused"),
-    mark("tcp_timed_out", "a TCP connection reached its user timeout"),
+    mark(
+        "tcp_timed_out",
+        "a TCP connection timed out, and its unacknowledged messages were lost",
+    ),
     mark(
         "tcp_ports_exhausted",
         "a TCP connection failed because no ephemeral port was free",
@@ -105,6 +119,35 @@ pub const COMMON: &[MarkInfo] = &[
         "a crash lost or tore file writes that were not synced",
     ),
 ];
+
+/// The marks of [`COMMON`] at which a link differs from real ones or from its guarantee.
+const LIMITS: [&str; 4] = [
+    "link_backlog_full",
+    "tcp_congestion",
+    "tcp_timed_out",
+    "tcp_window_limited",
+];
+
+/// Describes the known limits of the models that affected a run.
+#[must_use]
+pub fn limits(scenario: &Scenario, run: &Run) -> Vec<&'static str> {
+    let entry = &scenario.protocol.entry;
+    let occurred = LIMITS
+        .iter()
+        .chain(entry.info.limit_marks)
+        .filter(|it| run.metrics.marks.contains_key(*it));
+    occurred
+        .filter_map(|name| {
+            Some(
+                COMMON
+                    .iter()
+                    .chain(entry.marks)
+                    .find(|it| it.name == *name)?
+                    .description,
+            )
+        })
+        .collect()
+}
 
 const fn mark(name: &'static str, description: &'static str) -> MarkInfo {
     MarkInfo { name, description }

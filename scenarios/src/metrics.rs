@@ -420,6 +420,12 @@ impl Metrics {
         counts.sum()
     }
 
+    /// Returns the number of failed or unfinished operations that the value of an expression leaves out.
+    pub fn omitted_operations(&self, expr: &MetricExpr) -> u64 {
+        let unfinished = self.pending_range(expr).map_or(0, |(count, _)| count);
+        unfinished + self.failed_operations(&expr.metric)
+    }
+
     /// Returns the number of unfinished operations that could change a value, and the values that result if all of them
     /// have the lowest and the highest possible outcome. Returns `None` if there are no such operations.
     pub(crate) fn pending_range(&self, expr: &MetricExpr) -> Option<(u64, [MetricValue; 2])> {

@@ -440,11 +440,8 @@ fn edited_scenario_is_not_overwritten() {
 fn every_workload_and_nemesis_gives_a_valid_scenario() {
     let project = Project::with_script("#!/bin/sh");
     let workloads = "echo unique-ids broadcast g-set g-counter pn-counter kafka lin-kv txn-rw-register txn-list-append";
-    for (workload, nodes) in workloads
-        .split(' ')
-        .zip([1, 2, 3, 4, 5].into_iter().cycle())
-    {
-        let options = "--nemesis partition,pause,kill,clock --nemesis-interval 2.5 --key-count 2 --max-txn-length 2 --availability 0.5";
+    for (workload, nodes) in workloads.split(' ').zip([2, 3, 4, 5].into_iter().cycle()) {
+        let options = "--nemesis partition,pause,kill,clock --nemesis-interval 2.5 --concurrency 3n --availability 0.5";
         project.expect(
             &format!("maelstrom -w {workload} --bin ./node --nodes {nodes} --rate 62.5 {options}"),
             5,
@@ -498,4 +495,61 @@ fn no_process_outlives_a_killed_simulator() {
             "{mode}"
         );
     }
+}
+
+/// A slow single node with registers, logs and lists. Its argument selects a bug.
+const STORE: &str = r#"
+lists, bug = {}, sys.argv[-1]
+def read(key):
+    return lists.get(key, [])[:-1 if bug == "stale" else None]
+def append(key, value):
+    lists.setdefault(key, []).append(value)
+    return value
+def handle(body):
+    time.sleep(0.03)
+    kind, key = body["type"], body.get("key")
+    if bug == "extra":
+        return {"extra": 1}
+    if kind == "txn":
+        return {"txn": [[f, k, read(k) if f == "r" else append(k, v)] for f, k, v in body["txn"]]}
+    if kind == "poll":
+        return {"msgs": {k: list(enumerate(read(k)))[start:start + 2] for k, start in body["offsets"].items()}}
+    if kind == "cas" and lists.get(key, [None])[-1] != body["from"]:
+        return send(message["src"], type="error", code=22, in_reply_to=body["msg_id"])
+    if kind in ("send", "write", "cas"):
+        append(key, body.get("msg", body.get("value", body.get("to"))))
+    results = {"send": {"offset": len(lists.get(key, [])) - 1}, "read": {"value": ([None] + read(key))[-1]}, "list_committed_offsets": {"offsets": {}}}
+    return results.get(kind, {})
+"#;
+
+#[test]
+fn closed_loops_and_final_reads_separate_slow_from_stale() {
+    if !has_python_and_ptrace() {
+        return;
+    }
+    let project = Project::with_handler(STORE);
+    let test = |options| {
+        format!(
+            "maelstrom test --bin node --nodes n1 --concurrency 2n --rate 1000 --time-limit 1 --availability total -w {options}"
+        )
+    };
+    for (workload, violation) in [
+        ("lin-kv", "✘ always linearizability"),
+        ("kafka", "✘ eventually convergence"),
+        ("txn-list-append", "✘ always strict_serializability"),
+    ] {
+        for (bug, code, expected) in [("none", 0, "PASS"), ("stale", 1, violation)] {
+            project.expect(&test(format!("{workload} -- {bug}")), code, &[expected]);
+            if workload != "kafka" {
+                project.expect("export --to jepsen -o history.edn --allow-programs", 0, &[]);
+                project.expect("check-history history.edn", code, &[]);
+            }
+        }
+    }
+    project.expect(
+        &test("echo --log-stderr -- extra".into()),
+        1,
+        &["unexpected field `extra`"],
+    );
+    project.expect(&test("echo --key-count 2".into()), 2, &["does not apply"]);
 }

@@ -740,3 +740,40 @@ fn explanations_show_the_decisive_step() {
         assert!(report.contains(expected), "{report}");
     }
 }
+
+#[test]
+fn models_and_checkers_state_their_limits() {
+    let directory = copy_inputs();
+    for (command, code, fragment) in [
+        ("run mqtt-invalid-filter.ron", 2, "must be the last"),
+        (
+            r#"run mqtt-invalid-filter.ron --set workload.0.do=Subscribe("a+")"#,
+            2,
+            "whole level",
+        ),
+        (
+            r#"run mqtt-invalid-filter.ron --set workload.0.do=Publish("a/+")"#,
+            2,
+            "only a subscription",
+        ),
+        ("run tls-confidentiality.ron", 3, "only the handshake"),
+        (
+            r#"run tls-confidentiality.ron --set services.web.on.get=[Body("1MiB")]"#,
+            3,
+            "note: the fixed `window`",
+        ),
+        (
+            r#"run eager --set workload=[(clients:1,count:2,node:0,do:Multicast("a"))]"#,
+            2,
+            "no single response",
+        ),
+        ("check-history aborted-read.edn", 1, "G1a"),
+        (
+            "check-history aborted-read.edn --consistency-models read-uncommitted",
+            0,
+            "PASS",
+        ),
+    ] {
+        assert_command(&directory, command, code, fragment);
+    }
+}

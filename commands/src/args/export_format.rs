@@ -27,6 +27,8 @@ pub enum ExportFormat {
     Jsonl,
     /// A table with one row per event
     Csv,
+    /// The history of a Maelstrom run with transactions or registers, for Elle, Knossos and `check-history`
+    Jepsen,
 }
 
 impl ExportFormat {
@@ -44,6 +46,7 @@ impl ExportFormat {
             ExportFormat::Otlp => "otlp.json",
             ExportFormat::Jsonl => "jsonl",
             ExportFormat::Csv => "csv",
+            ExportFormat::Jepsen => "edn",
         }
     }
 

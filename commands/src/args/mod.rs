@@ -8,6 +8,7 @@ use std::hash::BuildHasher;
 use std::path::PathBuf;
 use std::str::FromStr;
 
+use clap::builder::{PossibleValuesParser, TypedValueParser};
 use clap::{Args, ValueEnum};
 use kernel::time::SimDuration;
 use scenarios::format::read_bytes;
@@ -142,4 +143,17 @@ pub fn resolve_shard(shard: Option<&str>, shards: Option<u32>) -> Result<Shard, 
             }
         }
     }
+}
+
+/// Returns a parser that accepts the names in `options`, and returns the selected entry.
+pub fn one_of<T: Copy + Send + Sync>(
+    options: &'static [(&'static str, T)],
+) -> impl TypedValueParser<Value = (&'static str, T)> {
+    PossibleValuesParser::new(options.iter().map(|option| option.0)).try_map(|name| {
+        options
+            .iter()
+            .copied()
+            .find(|option| option.0 == name)
+            .ok_or("unknown name")
+    })
 }

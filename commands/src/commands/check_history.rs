@@ -1,11 +1,14 @@
-//! `stormglass check-history`: checks a recorded operation history for linearizability.
+//! `stormglass check-history`: checks a recorded operation history for linearizability or an isolation level.
 
 use std::fs::File;
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueEnum};
-use scenarios::history::{self, HistoryReport, InitialValue};
+use kernel::summary::pluralize;
+use scenarios::history::{
+    self, HistoryReport, InitialValue, Isolation, IsolationVerdict, TransactionReport,
+};
 
 use crate::error::Error;
 use crate::exit::Exit;
@@ -18,9 +21,12 @@ pub struct CheckHistoryArgs {
     /// Operation history in Jepsen or Porcupine format (EDN or JSON)
     #[arg(value_name = "HISTORY")]
     pub history: PathBuf,
-    /// Sequential model of the object. Each key is checked independently.
-    #[arg(long, value_name = "MODEL", default_value = "register")]
-    pub model: Model,
+    /// Sequential model of the object. Each key is checked independently. [default: transactions if the history has any, or else register]
+    #[arg(long, value_name = "MODEL")]
+    pub model: Option<Model>,
+    /// Isolation levels of a history of transactions, separated by commas [default: strict-serializable]
+    #[arg(long, value_name = "MODELS", value_delimiter = ',', value_parser = crate::args::one_of(&Isolation::ALL), conflicts_with_all = ["model", "initial", "pairs", "memory"])]
+    pub consistency_models: Vec<(&'static str, Isolation)>,
     /// Initial value of every register [default: nil]
     #[arg(long, value_name = "VALUE", allow_hyphen_values = true)]
     pub initial: Option<InitialValue>,
@@ -79,13 +85,36 @@ pub fn check_history(out: Console, args: &CheckHistoryArgs) -> Result<Exit, Erro
             format!("{path}: {error}")
         })
     })?;
-    let model = match args.model {
+    let [.., strongest] = Isolation::ALL;
+    let (name, level) = args
+        .consistency_models
+        .iter()
+        .copied()
+        .max_by_key(|(_, level)| *level)
+        .unwrap_or(strongest);
+    match history::check_transactions(&text, level)
+        .map_err(|error| Error::usage(format!("{path}, {error}")))?
+    {
+        Some(_) if args.model.is_some() || args.initial.is_some() || args.pairs.is_some() => {
+            return Err(Error::usage(
+                "this history has transactions; remove `--model`, `--initial` and `--pairs`",
+            ));
+        }
+        Some(report) => return Ok(print_transactions(out, name, &report)),
+        None if args.consistency_models.is_empty() => (),
+        None => {
+            return Err(Error::usage(
+                "this history has no transactions; remove `--consistency-models`",
+            ));
+        }
+    }
+    let model = match args.model.unwrap_or(Model::Register) {
         Model::Register => history::Model::Register,
         Model::Queue => history::Model::Queue,
         Model::Mutex => history::Model::Mutex,
         Model::Set => history::Model::Set,
     };
-    if args.initial.is_some() && args.model != Model::Register {
+    if args.initial.is_some() && model != history::Model::Register {
         let message =
             "`--initial` applies only to `--model register`; the other models start empty";
         return Err(Error::usage(message));
@@ -104,6 +133,33 @@ pub fn check_history(out: Console, args: &CheckHistoryArgs) -> Result<Exit, Erro
     let (report, exit) = format_verdict(&result);
     out.print(report);
     Ok(exit)
+}
+
+fn print_transactions(out: Console, level: &str, report: &TransactionReport) -> Exit {
+    let size = pluralize(report.committed as u64, "committed transaction");
+    let (text, exit) = match report.verdict {
+        IsolationVerdict::Invalid(_) => (
+            format!(
+                "FAIL   {level} is violated: {size}\n  ✘ {}",
+                report.explanation.join("\n    ")
+            ),
+            Exit::Violated,
+        ),
+        _ if report.committed == 0 => (
+            "?      inconclusive: no transaction committed".to_owned(),
+            Exit::Inconclusive,
+        ),
+        IsolationVerdict::Valid => (format!("PASS   {level}: {size}"), Exit::Success),
+        _ => (
+            format!(
+                "PASS   no violation of {level} found: {size}\n  note: {}",
+                IsolationVerdict::LIMIT
+            ),
+            Exit::Success,
+        ),
+    };
+    out.print(text + "\n");
+    exit
 }
 
 fn format_verdict(result: &HistoryReport) -> (String, Exit) {

@@ -3,7 +3,6 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use clap::builder::{PossibleValuesParser, TypedValueParser};
 use clap::{Args, ValueEnum, value_parser};
 use external::Mode;
 use external::maelstrom::{Topology, Workload};
@@ -11,7 +10,9 @@ use scenarios::registry::Registry;
 use scenarios::storage::run_directory::write_atomically;
 
 use super::run::{RunArgs, run};
-use crate::args::OverrideArgs;
+use super::trace::{TraceArgs, trace};
+use crate::args::event_filter::EventFilter;
+use crate::args::{OverrideArgs, Seed, one_of};
 use crate::error::Error;
 use crate::exit::Exit;
 use crate::output::console::Console;
@@ -59,19 +60,6 @@ const CONSISTENCY_MODELS: [(&str, &str); 5] = [
     ("strict-serializable", "strict_serializability"),
 ];
 
-/// Returns a parser that accepts the names in `options`, and returns the selected entry.
-fn one_of<T: Copy + Send + Sync>(
-    options: &'static [(&'static str, T)],
-) -> impl TypedValueParser<Value = (&'static str, T)> {
-    PossibleValuesParser::new(options.iter().map(|option| option.0)).try_map(|name| {
-        options
-            .iter()
-            .copied()
-            .find(|option| option.0 == name)
-            .ok_or("unknown name")
-    })
-}
-
 /// Arguments of `stormglass maelstrom`.
 #[derive(Clone, Debug, Args)]
 pub struct MaelstromArgs {
@@ -79,7 +67,7 @@ pub struct MaelstromArgs {
     #[arg(hide = true, value_parser = ["test"])]
     _subcommand: Option<String>,
     /// Interface that the program implements
-    #[arg(short, long, value_name = "NAME", value_parser = one_of(&WORKLOADS))]
+    #[arg(short, long, value_name = "NAME", default_value = "lin-kv", value_parser = one_of(&WORKLOADS))]
     workload: (&'static str, Workload),
     /// Program that each node runs
     #[arg(long, value_name = "PATH")]
@@ -87,14 +75,14 @@ pub struct MaelstromArgs {
     /// Arguments of the program
     #[arg(last = true)]
     args: Vec<String>,
-    /// Number of nodes
-    #[arg(long, visible_alias = "node-count", value_name = "N", default_value = "5", value_parser = value_parser!(u32).range(1..=200))]
+    /// Number of nodes, or a list with one name for each. Their IDs are always n0, n1 and so on.
+    #[arg(long, visible_alias = "node-count", value_name = "N", default_value = "5", value_parser = parse_nodes)]
     nodes: u32,
     /// Duration of the workload, in seconds of virtual time
-    #[arg(long, value_name = "SECONDS", default_value = "20", value_parser = value_parser!(u64).range(1..=86_400))]
+    #[arg(long, value_name = "SECONDS", default_value = "60", value_parser = value_parser!(u64).range(1..=86_400))]
     time_limit: u64,
-    /// Requests per second
-    #[arg(long, value_name = "N", default_value = "10", value_parser = parse_rate)]
+    /// Requests per second of all clients if responses are immediate
+    #[arg(long, value_name = "N", default_value = "5", value_parser = |text: &str| if text.parse() == Ok(0.0) { Ok(0.0) } else { parse_rate(text) })]
     rate: f64,
     /// Mean network latency, in milliseconds. 0 means 0.1 to 1 ms.
     #[arg(long, value_name = "MILLIS", default_value = "0", value_parser = value_parser!(u64).range(..=60_000))]
@@ -106,24 +94,24 @@ pub struct MaelstromArgs {
     #[arg(long, value_name = "FAULTS", value_delimiter = ',')]
     nemesis: Vec<Nemesis>,
     /// Duration of each fault, and mean time between two faults, in seconds
-    #[arg(long, value_name = "SECONDS", default_value = "5", value_parser = parse_rate)]
+    #[arg(long, value_name = "SECONDS", default_value = "10", value_parser = parse_rate)]
     nemesis_interval: f64,
-    /// Neighbors that the broadcast workload suggests
-    #[arg(long, value_name = "NAME", default_value = "grid", value_parser = one_of(&TOPOLOGIES))]
-    topology: (&'static str, Topology),
-    /// Isolation levels of the transactional workloads, separated by commas
-    #[arg(long, value_name = "MODELS", default_value = "strict-serializable", value_delimiter = ',', value_parser = one_of(&CONSISTENCY_MODELS))]
+    /// Neighbors that the broadcast workload suggests [default: grid]
+    #[arg(long, value_name = "NAME", value_parser = one_of(&TOPOLOGIES))]
+    topology: Option<(&'static str, Topology)>,
+    /// Isolation levels of the transactional workloads, separated by commas [default: strict-serializable]
+    #[arg(long, value_name = "MODELS", value_delimiter = ',', value_parser = one_of(&CONSISTENCY_MODELS))]
     consistency_models: Vec<(&'static str, &'static str)>,
     /// Fraction of the operations that must succeed, or `total`
     #[arg(long, value_name = "FRACTION", value_parser = parse_availability)]
     availability: Option<String>,
     /// Number of keys in use at a time [default: 5]
-    #[arg(long, value_name = "N", value_parser = value_parser!(u64).range(1..=1_000))]
+    #[arg(long, value_name = "N", value_parser = value_parser!(u64).range(1..=500))]
     key_count: Option<u64>,
     /// Maximum number of steps in a transaction [default: 4]
     #[arg(long, value_name = "N", value_parser = value_parser!(u64).range(1..=100))]
     max_txn_length: Option<u64>,
-    /// Way in which the program is executed
+    /// Execution mode
     #[arg(long, value_name = "NAME", default_value = "supervised", value_parser = one_of(&MODES))]
     mode: (&'static str, Mode),
     /// Seed for all random choices
@@ -135,47 +123,50 @@ pub struct MaelstromArgs {
     /// Directory in which runs are saved
     #[arg(long, value_name = "DIR", default_value = "runs")]
     runs_dir: PathBuf,
-    /// Maelstrom's options that have no effect here
-    #[command(flatten)]
-    ignored: IgnoredArgs,
+    /// Number of clients, each with one outstanding request. `2n` means two per node.
+    #[arg(long, value_name = "N", default_value = "1n", value_parser = parse_concurrency)]
+    concurrency: (u32, bool),
+    /// Maximum number of writes to one key of a log or a transaction [default: 16]
+    #[arg(long, value_name = "N", value_parser = value_parser!(u64).range(1..=1_000_000))]
+    max_writes_per_key: Option<u64>,
+    /// Number of runs, with consecutive seeds. The first failure ends the test.
+    #[arg(long, value_name = "N", default_value = "1", value_parser = value_parser!(u64).range(1..))]
+    test_count: u64,
+    /// Print the nodes' stderr after the report
+    #[arg(long)]
+    log_stderr: bool,
+    /// Print the sent messages after the report
+    #[arg(long)]
+    log_net_send: bool,
+    /// Print the received messages after the report
+    #[arg(long)]
+    log_net_recv: bool,
 }
 
-#[derive(Clone, Debug, Args)]
-struct IgnoredArgs {
-    #[arg(long, hide = true)]
-    concurrency: Option<String>,
-    #[arg(long, hide = true)]
-    max_writes_per_key: Option<String>,
-    #[arg(long, hide = true)]
-    test_count: Option<String>,
-    #[arg(long, hide = true, aliases = ["log-net-send", "log-net-recv"], action = clap::ArgAction::Count)]
-    log_stderr: u8,
+/// Parses a number of clients, and whether it applies to each node.
+fn parse_concurrency(text: &str) -> Result<(u32, bool), &'static str> {
+    let count = text
+        .strip_suffix('n')
+        .unwrap_or(text)
+        .parse()
+        .ok()
+        .filter(|it| (1..=5_000).contains(it));
+    Ok((
+        count.ok_or("expected a number from 1 to 5000, such as `10` or `2n`")?,
+        text.ends_with('n'),
+    ))
 }
 
-impl IgnoredArgs {
-    fn report(&self, out: Console) {
-        let notes = [
-            (
-                self.concurrency.is_some(),
-                "`--concurrency` is ignored: each request gets an idle client",
-            ),
-            (
-                self.max_writes_per_key.is_some(),
-                "`--max-writes-per-key` is ignored: keys change every 200 operations",
-            ),
-            (
-                self.test_count.is_some(),
-                "`--test-count` is ignored: `stormglass check FILE --seeds N` repeats the test",
-            ),
-            (
-                self.log_stderr > 0,
-                "messages and stderr are always recorded: `stormglass trace` prints them",
-            ),
-        ];
-        for (_, note) in notes.iter().filter(|(applies, _)| *applies) {
-            out.note(format_args!("note: {note}"));
-        }
-    }
+/// Parses a number of nodes, or a list of names such as `n1,n2`.
+fn parse_nodes(text: &str) -> Result<u32, &'static str> {
+    let names = text
+        .split(',')
+        .map(|it| it.starts_with(char::is_alphabetic).then_some(1));
+    text.parse()
+        .ok()
+        .or_else(|| names.sum())
+        .filter(|it| (1..=200).contains(it))
+        .ok_or("expected a number from 1 to 200, or names such as `n1,n2`")
 }
 
 #[derive(Clone, Copy, Debug, ValueEnum)]
@@ -217,8 +208,8 @@ fn parse_availability(text: &str) -> Result<String, &'static str> {
 /// Writes the scenario, and runs it twice to verify that the program is deterministic.
 pub fn maelstrom(out: Console, registry: &Registry, args: &MaelstromArgs) -> Result<Exit, Error> {
     let directory = std::env::current_dir().map_err(Error::io)?;
-    check_executable(&args.bin, &directory)?;
-    args.ignored.report(out);
+    check_executable(&args.program(), &directory)?;
+    args.reject_unused_options()?;
     let default_path = PathBuf::from(format!("{}.ron", args.workload.0));
     let path = args.output.clone().unwrap_or(default_path);
     let is_elsewhere = path.parent().is_some_and(|it| it != Path::new(""));
@@ -235,7 +226,7 @@ pub fn maelstrom(out: Console, registry: &Registry, args: &MaelstromArgs) -> Res
     if matches!(args.workload.1, Workload::Broadcast | Workload::GSet) {
         metrics.extend(["p50(stable_latency)", "max(stable_latency)"]);
     }
-    let run_args = RunArgs {
+    let mut run_args = RunArgs {
         files: vec![path],
         overrides: OverrideArgs::default(),
         seeds: None,
@@ -246,7 +237,43 @@ pub fn maelstrom(out: Console, registry: &Registry, args: &MaelstromArgs) -> Res
         },
         allow_empty: false,
     };
-    let exit = run(out, registry, &run_args)?;
+    let mut exit = Exit::Success;
+    for index in 0..args.test_count {
+        run_args.overrides.seed = (index > 0).then(|| Seed {
+            value: args.seed.wrapping_add(index),
+            is_random: false,
+        });
+        exit = run(out, registry, &run_args)?;
+        let logs = [
+            ("log", args.log_stderr),
+            ("send", args.log_net_send),
+            ("recv", args.log_net_recv),
+        ];
+        let kinds = Vec::from_iter(
+            logs.into_iter()
+                .filter_map(|(kind, is_set)| is_set.then_some(kind)),
+        );
+        if !kinds.is_empty() {
+            let filter = EventFilter {
+                kinds,
+                ..EventFilter::default()
+            };
+            trace(
+                out,
+                registry,
+                &TraceArgs {
+                    run: "latest".to_owned(),
+                    filter,
+                    numbers: false,
+                    clocks: None,
+                    runs_dir: args.runs_dir.clone(),
+                },
+            )?;
+        }
+        if exit != Exit::Success {
+            break;
+        }
+    }
     let runs_flag = crate::output::run_report::runs_flag(&args.runs_dir);
     match exit {
         _ if args.mode.1.effective() == Mode::RealTime => (),
@@ -294,11 +321,13 @@ impl MaelstromArgs {
             workload: (name, workload),
             nodes,
             seed,
-            time_limit,
             ..
         } = self;
         let quote = |text: &String| ron::to_string(text).unwrap_or_default();
-        let mut protocol = format!("workload: {workload:?}, program: {}", quote(&self.bin));
+        let mut protocol = format!(
+            "workload: {workload:?}, program: {}",
+            quote(&self.program())
+        );
         if !self.args.is_empty() {
             protocol += &format!(
                 ", args: [{}]",
@@ -312,7 +341,13 @@ impl MaelstromArgs {
             protocol += &format!(", mode: {:?}", self.mode.1);
         }
         if *workload == Workload::Broadcast {
-            protocol += &format!(", topology: {:?}", self.topology.1);
+            protocol += &format!(
+                ", topology: {:?}",
+                self.topology.map_or(Topology::Grid, |it| it.1)
+            );
+        }
+        if *workload == Workload::LinKv {
+            protocol += &format!(r#", timeout: "{}ms""#, (10 * self.latency).max(1_000));
         }
         if self.rate > 50.0 {
             protocol += &format!(", max_message_rate: {:.0}", 100.0 * self.rate);
@@ -325,28 +360,7 @@ impl MaelstromArgs {
             }
             (mean, LatencyDistribution::Exponential) => format!(r#"Exponential(mean: "{mean}ms")"#),
         };
-        let operations = workload.operations();
-        let share = if operations.len() == 1 {
-            "rate".to_owned()
-        } else {
-            format!("rate/{}", operations.len())
-        };
-        let job = |operation| {
-            format!(
-                r#"(rate: "{share}/s", until: "{time_limit}s", node: All, do: {})"#,
-                self.with_options(operation)
-            )
-        };
-        let mut jobs: Vec<String> = operations.iter().copied().map(job).collect();
-        // The last operation can take until its timeout.
-        let mut stop = time_limit + 5;
-        if operations.contains(&"Read") {
-            let final_reads = time_limit + RECOVERY_SECONDS + 1;
-            jobs.push(format!(
-                r#"(every: "5s", from: "{final_reads}s", count: 20, node: All, do: Read)"#
-            ));
-            stop += RECOVERY_SECONDS + 2;
-        }
+        let (jobs, stop) = self.jobs();
         // Faults refer to nodes by number, so the size is a parameter only without them.
         let (size_param, size) = match self.nemesis.is_empty() {
             true => (format!(r#""n": {nodes}, "#), r#""n + 1""#.to_owned()),
@@ -376,35 +390,107 @@ impl MaelstromArgs {
         )
     }
 
-    /// Adds `--key-count` and `--max-txn-length` to an operation that accepts them.
-    fn with_options(&self, operation: &str) -> String {
-        let has_keys = [
-            "Send",
-            "Poll",
-            "ListCommittedOffsets",
-            "Get",
-            "Put",
-            "Cas",
-            "Txn",
-        ]
-        .contains(&operation);
-        let keys = self
-            .key_count
-            .filter(|_| has_keys)
-            .map(|count| format!("keys: {count}"));
-        let length = self
-            .max_txn_length
-            .filter(|_| operation == "Txn")
-            .map(|length| format!("length: {length}"));
-        match keys
-            .into_iter()
-            .chain(length)
-            .collect::<Vec<_>>()
-            .join(", ")
-        {
-            options if options.is_empty() => operation.to_owned(),
-            options => format!("{operation}({options})"),
+    /// Returns the program. As in Maelstrom, a file in the working directory needs no `./`.
+    fn program(&self) -> String {
+        let path = Path::new(&self.bin);
+        match path.components().count() == 1 && path.is_file() {
+            true => format!("./{}", self.bin),
+            false => self.bin.clone(),
         }
+    }
+
+    fn reject_unused_options(&self) -> Result<(), Error> {
+        if self.latency == 0 && !matches!(self.latency_dist, LatencyDistribution::Constant) {
+            return Err(Error::usage("`--latency-dist` needs a `--latency` above 0"));
+        }
+        if self.nodes == 1
+            && self
+                .nemesis
+                .iter()
+                .any(|it| matches!(it, Nemesis::Partition))
+        {
+            return Err(Error::usage("`--nemesis partition` needs at least 2 nodes"));
+        }
+        let (name, workload) = self.workload;
+        let has_transactions =
+            matches!(workload, Workload::TxnRwRegister | Workload::TxnListAppend);
+        let options = [
+            ("key-count", self.key_count.is_some(), workload.has_keys()),
+            (
+                "max-txn-length",
+                self.max_txn_length.is_some(),
+                has_transactions,
+            ),
+            (
+                "consistency-models",
+                !self.consistency_models.is_empty(),
+                has_transactions,
+            ),
+            (
+                "max-writes-per-key",
+                self.max_writes_per_key.is_some(),
+                has_transactions || workload == Workload::Kafka,
+            ),
+            (
+                "topology",
+                self.topology.is_some(),
+                workload == Workload::Broadcast,
+            ),
+        ];
+        match options
+            .into_iter()
+            .find(|(_, is_set, applies)| *is_set && !applies)
+        {
+            Some((option, ..)) => Err(Error::usage(format!(
+                "`--{option}` does not apply to the workload `{name}`; remove it"
+            ))),
+            None => Ok(()),
+        }
+    }
+
+    /// Returns the entries of the workload, and the end of the run in seconds.
+    fn jobs(&self) -> (Vec<String>, u64) {
+        let (workload, limit) = (self.workload.1, self.time_limit);
+        if self.rate == 0.0 {
+            return (Vec::new(), limit);
+        }
+        let nodes = if self.nemesis.is_empty() {
+            "n".to_owned()
+        } else {
+            self.nodes.to_string()
+        };
+        let clients = match self.concurrency {
+            (count, true) => format!("{count}*{nodes}"),
+            (count, false) => count.to_string(),
+        };
+        let options = [
+            ("keys", self.key_count),
+            ("length", self.max_txn_length),
+            ("writes_per_key", self.max_writes_per_key),
+        ];
+        let options: String = options
+            .into_iter()
+            .filter_map(|(name, value)| Some(format!(", {name}: {}", value?)))
+            .collect();
+        let mut jobs = vec![format!(
+            r#"(clients: "{clients}", think: Exponential(mean: "1s*{clients}/rate"), until: "{limit}s", node: All, do: Random(workload: {workload}{options}))"#
+        )];
+        // The last operation can take until its timeout of 5 s.
+        let recovered = limit + RECOVERY_SECONDS + 1;
+        // About one final read follows every 20 operations, and it may take several round trips.
+        #[expect(clippy::cast_possible_truncation, reason = "the value is at most 600")]
+        let extra = (self.rate * (limit * self.latency.max(1)) as f64 / 2_500.0).min(600.0) as u64;
+        let (from, stop) = match workload {
+            Workload::Echo | Workload::UniqueIds => return (jobs, limit + 5),
+            Workload::Kafka => (recovered, recovered + 10 + extra),
+            _ if workload.has_keys() => (limit + 1, limit + 5 + extra),
+            _ => (recovered, recovered + 6),
+        };
+        jobs.push(match workload.has_keys() {
+true => format!(r#"(clients: "{nodes}", think: "2ms", from: "{from}s", until: "{stop}s", node: All, do: FinalRead)"#),
+false => format!(r#"(every: "5s", from: "{from}s", count: 20, node: All, do: Read)"#),
+});
+        (jobs, stop)
     }
 
     /// Returns one fault of each requested kind for every two intervals. All faults end within the time limit.
@@ -453,13 +539,15 @@ impl MaelstromArgs {
             Workload::Broadcast | Workload::GSet => vec!["no_creation"],
             Workload::Kafka => vec!["unique_offsets", "no_lost_write", "monotonic_offsets"],
             Workload::LinKv => vec!["linearizability"],
+            _ if self.consistency_models.is_empty() => vec!["strict_serializability"],
             Workload::TxnRwRegister | Workload::TxnListAppend => self
                 .consistency_models
                 .iter()
                 .map(|model| model.1)
                 .collect(),
         };
-        let converges = self.workload.1.operations().contains(&"Read");
+        let converges =
+            self.workload.1 == Workload::Kafka || self.workload.1.operations().contains(&"Read");
         let safety = ["valid_responses"]
             .into_iter()
             .chain(safety)

@@ -299,6 +299,9 @@ impl RunReport<'_> {
         }
         text.push('\n');
         self.write_faults(text)?;
+        for limit in scenarios::marks::limits(scenario, run) {
+            writeln!(text, "  note: {limit}")?;
+        }
         let limit = match run.stop_reason {
             // A real run can also be stopped by hand before that time.
             StopReason::Time

@@ -11,7 +11,8 @@ use crate::error::Error;
 use crate::output::console::Console;
 
 /// Signatures of the files that Stormglass writes: a prefix, and a marker near the start.
-const SIGNATURES: [(&[u8], &[u8]); 13] = [
+const SIGNATURES: [(&[u8], &[u8]); 14] = [
+    (b"; made by Stormglass", b""),
     (
         b"<svg xmlns=\"http://www.w3.org/2000/svg\" role=\"img\" aria-label=\"",
         b"",

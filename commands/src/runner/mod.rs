@@ -342,7 +342,8 @@ fn annotations(sources: &Sources, run: &Run) -> Vec<Annotation> {
 /// Formats the value of a metric expression.
 fn format_metric(scenario: &Scenario, run: &Run, metric: &str) -> String {
     let parsed = scenario.parse_metric(metric).ok();
-    match parsed
+    let omitted = (parsed.as_ref()).map_or(0, |(it, _)| run.metrics.omitted_operations(it));
+    let value = match parsed
         .and_then(|(expression, info)| Some((run.metrics.evaluate(&expression)?, info.unit)))
     {
         None => "nothing to measure in this run".to_owned(),
@@ -350,6 +351,10 @@ fn format_metric(scenario: &Scenario, run: &Run, metric: &str) -> String {
             format!("{}ms", format_number(Some(value.to_f64()), 1e6))
         }
         Some((value, _)) => format_number(Some(value.to_f64()), 1.0),
+    };
+    match omitted {
+        0 => value,
+        _ => format!("{value} (omits {omitted} failed or unfinished)"),
     }
 }
 

@@ -14,6 +14,7 @@ pub mod seen;
 pub mod signature;
 pub mod standalone_links;
 pub mod test_support;
+pub mod transactions;
 
 /// The upper bound for counts in a scenario. Larger values are assumed to be errors.
 pub const MAX_COUNT: u32 = 1_000_000;

@@ -78,7 +78,7 @@ impl IncreasingTimeout {
     }
 
     fn on_timeout(&mut self, fx: &mut impl Effects<Self>) {
-        if !self.alive.is_disjoint(&self.suspected) {
+        if self.step > SimDuration::ZERO && !self.alive.is_disjoint(&self.suspected) {
             self.delay = self.delay.saturating_add(self.step);
             fx.mark("timeout_increased");
         }

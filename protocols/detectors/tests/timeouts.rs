@@ -198,7 +198,8 @@ fn increasing_timeout_converges_after_few_false_suspicions() {
 /// For variable delays, see `detectors/increasing-timeout.ron`.
 #[test]
 fn short_period_suffices_with_constant_delays() {
-    let program = || IncreasingTimeout::new(MS(10), SimDuration::ZERO).over(AssumedLink::new());
+    let negligible_step = SimDuration::from_nanos(1);
+    let program = || IncreasingTimeout::new(MS(10), negligible_step).over(AssumedLink::new());
     let (violated, outcome) = run(MS(50), false, program);
     assert_eq!(violated, ["strong_accuracy"]);
     let increases = outcome.marks["timeout_increased"].count;

@@ -6,12 +6,15 @@ use alloc::vec;
 use alloc::vec::Vec;
 
 use base::property_table::build_property_specs;
+use kernel::canonical::digest;
 use kernel::either::Either;
-use kernel::port_spec::{MetricSpec, PortSpec, PropertySpec};
+use kernel::port_spec::{Correlate, Correlation, MetricSpec, PortSpec, PropertySpec};
+use kernel::property::Observation;
 use kernel::settings::Variation;
 use kernel::text::Text;
 use kernel::time::SimDuration;
 
+use crate::MessageEvent;
 use crate::property::{ASSERTABLE, AcceptanceMetrics, MessageMetrics, checker};
 use crate::{
     MessageBody, MessageProperties, Messaging, MessagingCluster, MessagingRequest, Publish, Replay,
@@ -98,6 +101,21 @@ impl PortSpec for MessagingCluster<Messaging> {
             "partition_order",
         ]),
     ];
+
+    const CORRELATE: Option<Correlate<Self>> = Some(|observation| match observation {
+        Observation::Requested(_, Either::Left(MessagingRequest::Replay(_))) => {
+            Some(Correlation::Unsupported)
+        }
+        Observation::Indicated(_, Either::Left(MessageEvent::Published(id))) => {
+            Some(Correlation::Started(digest(id).hash))
+        }
+        Observation::Indicated(
+            _,
+            Either::Left(MessageEvent::Accepted(id) | MessageEvent::Rejected(id)),
+        ) => Some(Correlation::Finished(digest(id).hash)),
+
+        _ => None,
+    });
 
     fn request(operation: Operation) -> Self::Request {
         Either::Left(match operation {

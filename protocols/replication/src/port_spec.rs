@@ -5,10 +5,13 @@ use alloc::vec;
 use alloc::vec::Vec;
 
 use base::property_table::{build_property_specs, is_guaranteed};
-use kernel::port_spec::{MetricSpec, PortSpec, PropertySpec};
+use kernel::canonical::digest;
+use kernel::port_spec::{Correlate, Correlation, MetricSpec, PortSpec, PropertySpec};
+use kernel::property::Observation;
 use kernel::settings::Variation;
 use kernel::text::Text;
 
+use crate::Reply;
 use crate::property::{Guarantees, RegisterMetrics, assertable, checker};
 use crate::{Register, RegisterOperation};
 
@@ -30,6 +33,19 @@ impl<G: Guarantees> PortSpec for Register<Text, G> {
 
     const SAMPLE_OPERATIONS: &'static [Variation] =
         &[Variation::of(&[r#"Write("extra {n}")"#, "Read"])];
+
+    const CORRELATE: Option<Correlate<Self>> = Some(|observation| match observation {
+        Observation::Requested(_, RegisterOperation::Read) => Some(Correlation::Started(0)),
+        Observation::Requested(_, RegisterOperation::Write(value)) => {
+            Some(Correlation::Started(digest(value).hash))
+        }
+        Observation::Indicated(_, Reply::Value(_)) => Some(Correlation::Finished(0)),
+        Observation::Indicated(_, Reply::Wrote(value)) => {
+            Some(Correlation::Finished(digest(value).hash))
+        }
+
+        _ => None,
+    });
 
     fn request(operation: Operation) -> Self::Request {
         match operation {

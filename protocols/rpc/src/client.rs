@@ -116,7 +116,7 @@ impl<S: Service, Q: AtLeast<FairLoss>> Protocol for Client<S, Q> {
                     self.start_call(operation.first_request.clone(), operation, fx);
                 }
             }
-            Event::Timer(Timer::Read(_) | Timer::Cpu(_) | Timer::Io(_)) => (),
+            Event::Timer(Timer::Read(_) | Timer::ReadStream(_) | Timer::Cpu(_) | Timer::Io(_)) => {}
         }
         while let Some(completed) = self.caller.next_completed(fx) {
             self.on_call_completed(completed, fx);

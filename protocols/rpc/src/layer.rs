@@ -1,7 +1,7 @@
 //! The interface between the RPC building blocks and the protocol layer that contains them.
 
 use base::linearizability::SequentialSpec;
-use base::link::tcp::SocketRequest;
+use base::link::tcp::{ConnectionId, SocketRequest};
 use kernel::prelude::*;
 
 use super::message::{Message, Timer};
@@ -16,6 +16,20 @@ pub(crate) type MessageOf<S> =
 pub(crate) trait RpcLayer<S: Service>: Protocol<Timer: From<Timer>> {
     /// Returns the request that sends a message without a connection.
     fn datagram(to: NodeId, msg: MessageOf<S>) -> Req<Self::Needs>;
+
+    /// Returns the number and the size in bytes of the messages that the caller streams after a request.
+    fn request_stream(_request: &S::Request) -> (u32, u32) {
+        (0, 0)
+    }
+
+    /// Returns the request that writes a message to a connection.
+    fn write(connection: ConnectionId, msg: MessageOf<S>) -> Req<Self::Needs> {
+        Self::socket(SocketRequest::Write {
+            connection,
+            padding: 0,
+            msg: Some(msg),
+        })
+    }
 
     /// Returns the request that operates on a connection.
     ///

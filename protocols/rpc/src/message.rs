@@ -18,6 +18,30 @@ pub struct CallId {
     pub number: u32,
 }
 
+/// The ID of a stream within a multiplexed connection. Each attempt has its own stream.
+#[payload(Copy)]
+#[display("stream {call}.{attempt}")]
+pub struct StreamId {
+    /// Sequence number of the call.
+    pub call: u32,
+    /// Attempt number, starting at 1.
+    pub attempt: u32,
+}
+
+/// A control frame or a part of a body on a multiplexed connection (RFC 9113, §6).
+#[payload(Copy)]
+pub enum Frame {
+    /// A full frame of a body. The rest of the body travels with its message.
+    #[display("Data{{{_0}}}")]
+    Data(StreamId),
+    /// The receiver has room for more bytes on a stream, or on the connection.
+    #[display("WindowUpdate{{{_1}B}}")]
+    WindowUpdate(Option<StreamId>, u32),
+    /// The caller has abandoned the stream.
+    #[display("Reset{{{_0}}}")]
+    Reset(StreamId),
+}
+
 /// The result that a server returns for one attempt.
 #[payload]
 pub enum CallResult<R> {
@@ -63,6 +87,13 @@ pub(super) struct Waiter {
 }
 
 impl Waiter {
+    pub(super) const fn stream(&self) -> StreamId {
+        StreamId {
+            call: self.call_id.number,
+            attempt: self.attempt,
+        }
+    }
+
     /// Builds the reply to this attempt.
     pub(super) const fn reply<Q, R>(
         &self,
@@ -136,7 +167,7 @@ pub enum Message<Q, R> {
         /// Idempotency key of the operation.
         key: IdempotencyKey,
     },
-    /// Server to caller: one message of a streaming response. The reply ends the stream.
+    /// One message of a streaming request or response. The reply ends the stream.
     Chunk {
         /// Call ID of the request.
         call_id: CallId,
@@ -147,6 +178,29 @@ pub enum Message<Q, R> {
         /// Size of the message in bytes.
         size: u32,
     },
+    /// A frame of a multiplexed connection.
+    Frame(Frame),
+}
+
+impl<Q, R> Message<Q, R> {
+    /// Returns the stream of a message that can have a body.
+    pub(crate) const fn stream(&self) -> Option<StreamId> {
+        match *self {
+            Message::Request {
+                call_id, attempt, ..
+            }
+            | Message::Reply {
+                call_id, attempt, ..
+            }
+            | Message::Chunk {
+                call_id, attempt, ..
+            } => Some(StreamId {
+                call: call_id.number,
+                attempt,
+            }),
+            Message::Cancel { .. } | Message::Frame(_) => None,
+        }
+    }
 }
 
 impl<Q: fmt::Display, R: fmt::Display> fmt::Display for Message<Q, R> {
@@ -166,6 +220,7 @@ impl<Q: fmt::Display, R: fmt::Display> fmt::Display for Message<Q, R> {
             }
             Message::Reply { key, result, .. } => write!(f, "Reply{{{key} {result}}}"),
             Message::Chunk { key, .. } => write!(f, "Chunk{{{key}}}"),
+            Message::Frame(frame) => frame.fmt(f),
             Message::Cancel { key, .. } => write!(f, "Cancel{{{key}}}"),
         }
     }
@@ -189,4 +244,7 @@ pub enum Timer {
     /// Server: the given job's I/O completed.
     #[display("io, job {_0}")]
     Io(u32),
+    /// Caller: like `Read`, for one stream of a multiplexed connection.
+    #[display("read, {_0}")]
+    ReadStream(StreamId),
 }

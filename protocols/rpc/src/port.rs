@@ -3,6 +3,7 @@
 use core::fmt;
 use core::marker::PhantomData;
 
+use kernel::port_spec::Correlation;
 use kernel::prelude::*;
 use macros::payload;
 
@@ -282,4 +283,13 @@ pub struct Rpc<S>(PhantomData<fn() -> S>);
 impl<S: Service> Port for Rpc<S> {
     type Request = Req<EitherPort<ClientPort<S>, ServerPort<S>>>;
     type Indication = Ind<EitherPort<ClientPort<S>, ServerPort<S>>>;
+}
+
+impl<Q, R> CallEvent<Q, R> {
+    pub(crate) fn correlation(&self) -> Correlation {
+        match self {
+            CallEvent::Started { key, .. } => Correlation::Started(key.seq.into()),
+            CallEvent::Finished { key, .. } => Correlation::Finished(key.seq.into()),
+        }
+    }
 }

@@ -7,7 +7,8 @@ use alloc::vec::Vec;
 use base::linearizability::SequentialSpec;
 use base::property_table::build_property_specs;
 use kernel::either::Either;
-use kernel::port_spec::{MetricSpec, PortSpec, PropertySpec};
+use kernel::port_spec::{Correlate, Correlation, MetricSpec, PortSpec, PropertySpec};
+use kernel::property::Observation;
 use kernel::settings::Variation;
 use kernel::text::Text;
 use kernel::time::SimDuration;
@@ -222,6 +223,19 @@ impl PortSpec for Rpc<ExampleServices> {
         r#"Call(Guarded(value: "extra {n}", term: "300ms"))"#,
         "Call(ReadRegister)",
     ])];
+
+    const CORRELATE: Option<Correlate<Self>> = Some(|observation| match observation {
+        // These operations consist of several calls.
+        Observation::Requested(
+            _,
+            Either::Left(Call(Either::Right(
+                Either::Left(KeyValueRequest::Update(..))
+                | Either::Right(Either::Right(FencedRequest::Guarded { .. })),
+            ))),
+        ) => Some(Correlation::Unsupported),
+        Observation::Indicated(_, Either::Left(event)) => Some(event.correlation()),
+        _ => None,
+    });
 
     fn request(Operation::Call { request }: Operation) -> Self::Request {
         Either::Left(Call(request.into_request()))

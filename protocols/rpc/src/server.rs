@@ -132,7 +132,7 @@ impl<S: Service, Q> Server<S, Q> {
             }
             Message::Reply { .. } => self.handler.backends.is_some(),
             Message::Cancel { .. } => true,
-            Message::Chunk { .. } => false,
+            Message::Chunk { .. } | Message::Frame(_) => false,
         }
     }
 }

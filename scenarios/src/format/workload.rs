@@ -79,6 +79,27 @@ pub enum RequestInterval {
     Random(Delay),
     /// Poisson arrivals with this positive mean interval for the whole entry, divided evenly among its nodes.
     Poisson(SimDuration),
+    /// The time until the response, plus a think time.
+    ClosedLoop {
+        /// The number of clients, which are divided evenly among the entry's nodes.
+        clients: u32,
+        /// The time that a client waits before each request.
+        think: Delay,
+    },
+}
+
+impl RequestSchedule {
+    /// Returns whether each request waits for the response to an earlier one.
+    #[must_use]
+    pub const fn is_closed_loop(&self) -> bool {
+        matches!(
+            self,
+            RequestSchedule::Repeated {
+                every: RequestInterval::ClosedLoop { .. },
+                ..
+            }
+        )
+    }
 }
 
 /// The vocabulary of `do`, without its words, which come from the protocol's port.
@@ -121,9 +142,9 @@ pub(super) fn parse_workload(
     let mut operations = 0;
     let entry = structure(|f| {
         let schedule = parse_schedule(f);
-        let doc = "Number the repetitions to make each request unique: `hello`, `hello 2` and so on. Requires `every` or `rate`.";
-        let is_numbered =
-            !(f.has("every") || f.has("rate")) || f.field("numbered", flag().or(true), doc);
+        let doc = "Number the repetitions to make each request unique: `hello`, `hello 2` and so on. Requires `every`, `rate` or `clients`.";
+        let is_numbered = !(f.has("every") || f.has("rate") || f.has("clients"))
+            || f.field("numbered", flag().or(true), doc);
         let doc = "Issue the request that a repeated entry would issue with this number, such as `hello 2`. Requires `at`.";
         let repetition = f
             .has("at")
@@ -139,7 +160,16 @@ pub(super) fn parse_workload(
         match &mut protocol {
             Some(protocol) if !f.is_describing() => {
                 warn_if_no_node_accepts(f, protocol, &node);
-                operations += usize::from(parse_operation(f, protocol));
+                let is_valid = parse_operation(f, protocol);
+                operations += usize::from(is_valid);
+                if is_valid && schedule.is_closed_loop() && !protocol.spec.has_response() {
+                    let error = Diagnostic::error(
+                        Code::S106,
+                        f.span_of("clients"),
+                        "this operation has no single response for which a client could wait",
+                    );
+                    f.report(error.label("use `every` or `rate` instead"));
+                }
             }
             // The operation cannot be validated without a protocol.
             _ => {
@@ -158,7 +188,7 @@ pub(super) fn parse_workload(
         }
     });
     let entries = list(entry.display_name("a workload entry"));
-    let doc = "Client requests, issued once (`at`) or repeatedly (`every` or `rate`)";
+    let doc = "Client requests, issued once (`at`) or repeatedly (`every`, `rate` or `clients`)";
     let mut entries = f.field("workload", entries, doc);
     for (entry, text) in entries.iter_mut().zip(f.item_lines("workload")) {
         entry.text = text;
@@ -221,7 +251,9 @@ fn parse_schedule(f: &mut Fields<'_>) -> RequestSchedule {
     let doc = "Poisson arrivals at this total rate, divided among the nodes that accept requests. An alternative to `every`.";
     let rate = f.optional("rate", request_rate(), doc);
     let mean = rate.and_then(|rate| duration_from_nanos(1e9 / rate));
-    let every = every.or(mean.map(RequestInterval::Poisson));
+    let every = every
+        .or(mean.map(RequestInterval::Poisson))
+        .or(parse_closed_loop(f));
     let doc = "Time of the first repeated request or, with a distribution, the start of the first interval. Default: 0s.";
     let from = f.optional("from", time(), doc);
     if every.is_some() && from.is_none() && !f.has("from") {
@@ -252,6 +284,27 @@ fn parse_schedule(f: &mut Fields<'_>) -> RequestSchedule {
             at: at.unwrap_or_default(),
         },
     }
+}
+
+fn parse_closed_loop(f: &mut Fields<'_>) -> Option<RequestInterval> {
+    let doc = "Number of closed-loop clients, divided among the nodes. Each waits for its response before its next request. An alternative to `every`.";
+    let clients = f.optional("clients", integer(1..=1_000_000_u32), doc);
+    let form = either(
+        &INTERVALS.vocabulary,
+        time(),
+        Delay::Fixed,
+        delay_distribution(),
+        |_, name| !name.is_empty(),
+    );
+    let think = f.optional(
+        "think",
+        form,
+        "Time or distribution for which each of the `clients` waits before a request. Default: 0s.",
+    );
+    Some(RequestInterval::ClosedLoop {
+        clients: clients?,
+        think: think.unwrap_or(Delay::Fixed(SimDuration::ZERO)),
+    })
 }
 
 fn parse_ramp(f: &mut Fields<'_>) -> Ramp {
@@ -342,6 +395,7 @@ fn is_always_zero(every: &RequestInterval) -> bool {
         RequestInterval::Period(mean) | RequestInterval::Poisson(mean) => {
             *mean == SimDuration::ZERO
         }
+        RequestInterval::ClosedLoop { .. } => false,
         RequestInterval::Random(distribution) => distribution
             .sampler()
             .is_ok_and(|distribution| distribution.max() == SimDuration::ZERO),
@@ -356,7 +410,7 @@ fn validate_schedule(
     until: Option<SimDuration>,
 ) -> Option<Diagnostic> {
     let span = |name| f.span_of(name);
-    let mut given = ["at", "every", "rate"]
+    let mut given = ["at", "every", "rate", "clients"]
         .into_iter()
         .filter(|name| f.has(name));
     let first = given.next();
@@ -367,11 +421,23 @@ fn validate_schedule(
         return Some(diagnostic.secondary_label(span(first), "conflicts with this field"));
     }
     match first {
+        Some("clients") if f.has("ramp") => Some(
+            Diagnostic::error(
+                Code::S106,
+                span("ramp"),
+                "a closed loop has no rate to ramp",
+            )
+            .label("add entries with a later `from` instead"),
+        ),
+        _ if f.has("think") && !f.has("clients") => Some(
+            Diagnostic::error(Code::S106, span("think"), "`think` requires `clients`")
+                .label("only closed-loop clients have a think time"),
+        ),
         None => {
             let diagnostic = Diagnostic::error(
                 Code::S103,
                 span("at"),
-                "a workload entry requires `at`, `every` or `rate`",
+                "a workload entry requires `at`, `every`, `rate` or `clients`",
             );
             Some(diagnostic.label("missing start time").help(
                 "add `at: \"1ms\"`, or `every: \"20ms\", until: \"4s\"`",

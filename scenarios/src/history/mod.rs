@@ -7,6 +7,7 @@
 mod edn;
 mod models;
 mod operations;
+mod transactions;
 
 use base::linearizability::SequentialSpec;
 use base::linearizability::{
@@ -14,9 +15,11 @@ use base::linearizability::{
 };
 use serde_json::Value;
 
+pub use base::transactions::{Isolation, Verdict as IsolationVerdict};
 pub use models::Model;
 use models::{Function, Mutex, Queue, Register, Set};
 use operations::{Call, CompletionType};
+pub use transactions::{TransactionReport, check_transactions};
 
 /// Maximum number of search steps per key. The limit is lower when fuzzing, because a fuzzer would report a long search
 /// as a timeout.

@@ -29,12 +29,12 @@ pub(super) enum CompletionType {
 }
 
 /// An invocation or a completion.
-struct Event<'h> {
-    line: usize,
-    process: String,
+pub(super) struct Event<'h> {
+    pub(super) line: usize,
+    pub(super) process: String,
     /// The completion type, or `None` for an invocation.
-    completion_type: Option<CompletionType>,
-    fields: &'h Value,
+    pub(super) completion_type: Option<CompletionType>,
+    pub(super) fields: &'h Value,
 }
 
 impl<'h> Event<'h> {
@@ -49,10 +49,7 @@ impl<'h> Event<'h> {
             return Ok(None);
         }
         let completion_type = match text("type")?.as_str() {
-            "invoke" | "call" => {
-                text("f")?;
-                None
-            }
+            "invoke" | "call" => None,
             "ok" | "return" => Some(CompletionType::Ok),
             "fail" => Some(CompletionType::Failed),
             "info" => Some(CompletionType::Unknown),
@@ -84,9 +81,21 @@ impl<'h> Event<'h> {
     }
 }
 
-fn error(line: usize, message: impl Into<String>) -> HistoryError {
+pub(super) fn error(line: usize, message: impl Into<String>) -> HistoryError {
     let message = message.into();
     HistoryError { line, message }
+}
+
+/// Returns the clients' events in chronological order, and their ranks.
+pub(super) fn ranked_events(
+    events: &[(usize, Value)],
+) -> Result<(Vec<Event<'_>>, Vec<u64>), HistoryError> {
+    let mut events: Vec<_> = events
+        .iter()
+        .filter_map(|(line, fields)| Event::parse(*line, fields).transpose())
+        .collect::<Result<_, _>>()?;
+    let ranks = sort_and_rank(&mut events)?;
+    Ok((events, ranks))
 }
 
 /// Returns the operations on each key, in order of invocation.
@@ -94,13 +103,7 @@ pub(super) fn group_by_key(
     events: &[(usize, Value)],
     options: &Options,
 ) -> Result<BTreeMap<String, Vec<Call>>, HistoryError> {
-    let events = events
-        .iter()
-        .map(|(line, fields)| Event::parse(*line, fields));
-    let mut events: Vec<Event<'_>> = events
-        .filter_map(Result::transpose)
-        .collect::<Result<_, _>>()?;
-    let ranks = sort_and_rank(&mut events)?;
+    let (events, ranks) = ranked_events(events)?;
     let pairs = options.pairs.map_or_else(|| infer_pairs(&events), Ok)?;
     let mut calls_by_key: BTreeMap<String, Vec<Call>> = BTreeMap::new();
     let mut pending: BTreeMap<&str, (&Event<'_>, String, usize)> = BTreeMap::new();
@@ -125,6 +128,9 @@ pub(super) fn group_by_key(
             canonical_string(key)
         };
         let Some(completion_type) = event.completion_type else {
+            if event.fields["f"].is_null() {
+                return Err(error(line, "event is missing `f`"));
+            }
             let function = Function::parse(options.model, event.function(), value);
             let function = function.map_err(|message| error(line, message))?;
             if !matches!(
@@ -282,7 +288,7 @@ fn infer_pairs(events: &[Event<'_>]) -> Result<PairMeaning, HistoryError> {
 }
 
 /// Rejects a value that [`canonical_string`] could confuse with a different value.
-fn reject_lossy(line: usize, value: &Value) -> Result<(), HistoryError> {
+pub(super) fn reject_lossy(line: usize, value: &Value) -> Result<(), HistoryError> {
     /// Above 2^53, a floating-point number no longer represents every integer.
     const EXACT_MAX: f64 = 9_007_199_254_740_992.0;
     let check = |value| reject_lossy(line, value);

@@ -4,8 +4,11 @@ use std::any::Any;
 use std::fmt;
 
 use engine::sim::AnyEngine;
+use kernel::id::NodeId;
 use kernel::port::Req;
+use kernel::port_spec::Correlation;
 use kernel::port_spec::PortSpec;
+use kernel::property::Observation;
 use kernel::protocol_spec::{FaultAssumptions, Hosting, Instrumentation, ProtocolSpec, Roles};
 use kernel::settings::metadata::{Kind, ParameterType, Value};
 use kernel::settings::{Reader, Variation};
@@ -61,6 +64,8 @@ impl fmt::Debug for ConfiguredProtocol {
 pub(crate) trait AnySpec: Any + fmt::Debug + Send + Sync {
     /// Parses a workload operation and appends its request. `index` is its position in `RegistryEntry::operations`.
     fn read_operation(&mut self, index: usize, operation: &mut Fields<'_>);
+    /// Returns whether a client can wait for the response to the last parsed operation.
+    fn has_response(&self) -> bool;
     /// Returns the operations that a search may add to the workload.
     fn sample_operations(&self) -> &'static [Variation];
     fn fault_assumptions(&self, nodes: u32) -> FaultAssumptions;
@@ -84,6 +89,13 @@ impl<R: RunnableSpec> AnySpec for TypedSpec<R> {
             self.spec.check(operation, &request);
         }
         self.requests.push(request);
+    }
+
+    fn has_response(&self) -> bool {
+        let last = R::Port::CORRELATE.zip(self.requests.last());
+        last.is_some_and(|(correlate, request)| {
+            correlate(&Observation::Requested(NodeId(0), request)) != Some(Correlation::Unsupported)
+        })
     }
 
     fn sample_operations(&self) -> &'static [Variation] {

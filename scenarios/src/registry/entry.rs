@@ -44,6 +44,7 @@ pub struct RegistryEntry {
     /// Checks a recorded history. Returns a verdict for each property, followed by one for each metric.
     pub check_history: fn(&MonitorConfig, &[RecordedObservation], &RunEnd) -> Vec<PropertyVerdict>,
     pub(crate) explainer: fn(&ViolatedBound<'_>) -> Option<Box<dyn AnyExplainer>>,
+    pub(crate) jepsen_history: fn() -> Option<Box<dyn AnyExplainer>>,
     pub(crate) decode_span: Option<SpanDecoder>,
     pub(crate) operations: &'static Choices,
     pub(crate) displays_operations: bool,
@@ -69,6 +70,7 @@ impl RegistryEntry {
             describe_indication: describe_indication::<R::Port>,
             check_history: MonitorConfig::check_history::<R::Port>,
             explainer: explainer::<R::Port>,
+            jepsen_history: || Some(Box::new(R::Port::jepsen_history()?)),
             decode_span: R::Port::SPAN.map(|_| decode_span::<R::Port> as SpanDecoder),
             operations: const {
                 match <R::Port as PortSpec>::Operation::KIND {

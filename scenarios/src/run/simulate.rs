@@ -185,6 +185,13 @@ pub(crate) fn explore_engine(
     if scenario.protocol.entry.is_opaque {
         return Ok(Err(ExploreError::OpaqueState));
     }
+    if scenario
+        .workload
+        .iter()
+        .any(|it| it.schedule.is_closed_loop())
+    {
+        return Ok(Err(ExploreError::ClosedLoop));
+    }
     let mut experiment = build_cluster(
         scenario,
         LatencyMode::Configured,

@@ -256,6 +256,7 @@ const fn help_for(error: ExploreError) -> &'static str {
         ExploreError::OpaqueState | ExploreError::TooManyChoices(_) => {
             "use `stormglass check --chaos` instead"
         }
+        ExploreError::ClosedLoop => "list a few requests with `at`",
         ExploreError::TooManyNodes => "use three to five nodes",
         ExploreError::TooManyRequests => "use a few requests, for example with `count: 2`",
         ExploreError::MixedOrdering => "set `fifo` only in `network`, not in `network.between`",

@@ -71,6 +71,7 @@ pub fn run_to_json(
         "properties": run.assertions.iter().map(|item| assertion_to_json(sources, item)).collect::<Vec<_>>(),
         "faults": faults,
         "marks": marks,
+        "limits": crate::marks::limits(scenario, run),
         "metrics": metrics,
         "fingerprint": format_fingerprint(run.fingerprint),
         "reproduce": reproduce_command,

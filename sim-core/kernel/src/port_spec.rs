@@ -35,6 +35,9 @@ pub trait PortSpec: Port<Request: Send + Sync> {
     /// The function that returns the span that an indication ends, if the port reports spans.
     const SPAN: Option<SpanOf<Self>> = None;
 
+    /// The function that matches responses to requests. A closed-loop workload (`clients`) needs it.
+    const CORRELATE: Option<Correlate<Self>> = None;
+
     /// Returns the request that an operation such as `Multicast("hello")` issues.
     fn request(operation: Self::Operation) -> Self::Request;
 
@@ -42,6 +45,14 @@ pub trait PortSpec: Port<Request: Send + Sync> {
     /// so each repetition should have a distinct payload.
     fn nth_request(request: &Self::Request, _n: u64) -> Self::Request {
         request.clone()
+    }
+
+    /// Generates the random arguments of a request from the run's seed. It is called after [`PortSpec::nth_request`].
+    fn randomize(_request: &mut Self::Request, _seed: u64) {}
+
+    /// Returns an observer whose lines are the run's history in Jepsen's EDN format, for `export --to jepsen`.
+    fn jepsen_history() -> Option<Box<dyn Explainer<Self>>> {
+        None
     }
 
     /// Returns the properties that scenarios can assert.
@@ -74,6 +85,21 @@ pub trait PortSpec: Port<Request: Send + Sync> {
     fn explainer(_bound: &ViolatedBound<'_>) -> Option<Box<dyn Explainer<Self>>> {
         None
     }
+}
+
+/// A function that returns the role of a request or an indication in a request-response exchange.
+pub type Correlate<P> = fn(&Observation<'_, P>) -> Option<Correlation>;
+
+/// A step of a request-response exchange. By default, the ID of a request is the number of earlier requests to the same
+/// incarnation of its node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Correlation {
+    /// The node's latest request gets this ID.
+    Started(u64),
+    /// The node's oldest outstanding request with this ID has succeeded or failed.
+    Finished(u64),
+    /// No single indication completes this request, so a client cannot wait for it.
+    Unsupported,
 }
 
 type SpanOf<P> = fn(&<P as Port>::Indication) -> Option<RequestSpan>;

@@ -24,6 +24,8 @@ export interface Result {
   metrics: Record<string, unknown>;
   fingerprint: string;
   reproduce: string;
+  /** The known limits of the models that affected the run. */
+  limits?: string[];
 }
 
 /** An assertion and its result. */

@@ -83,7 +83,7 @@ export function renderSummary(run: Run, explained: number, actions: Actions): vo
     if (injected.length > FAULTS_MAX) list.push(el("li", { class: "facts" }, `and ${formatCount(injected.length - FAULTS_MAX)} more`));
     parts.push(el("section", {}, el("h3", {}, "Injected faults"), el("ul", { class: "faults" }, ...list)));
   }
-  byId("summary").replaceChildren(...parts, ...expected, ...renderRequests(run, actions.select), renderReproduce(result.reproduce));
+  byId("summary").replaceChildren(...parts, ...(result.limits ?? []).map((it) => el("p", { class: "warning" }, `Note: ${it}.`)), ...expected, ...renderRequests(run, actions.select), renderReproduce(result.reproduce));
 }
 
 /** Renders the target of a fault: the network or the affected nodes, if any. */

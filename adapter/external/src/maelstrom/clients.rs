@@ -10,6 +10,7 @@ use serde::de::DeserializeOwned;
 use serde_json::value::RawValue;
 use serde_json::{Map, Value, json};
 
+use super::final_reads::FinalReads;
 use super::outcome::{DEFINITE_ERRORS, KEY_DOES_NOT_EXIST};
 use super::{
     Completion, MaelstromNode, MaelstromSettings, MicroOp, Operation, Outcome, Reply, Workload,
@@ -42,8 +43,9 @@ pub struct Server {
     pending: BTreeMap<u64, PendingOperation>,
     /// The next offset to poll in each log.
     positions: BTreeMap<u64, i64>,
-    /// The highest offset that has been polled in each log.
+    /// The highest offset that has been polled in each log since the last commit.
     polled: BTreeMap<u64, i64>,
+    final_reads: FinalReads,
 }
 
 struct PendingOperation {
@@ -52,6 +54,17 @@ struct PendingOperation {
     client: u64,
     operation: Operation,
     body: Value,
+    is_final: bool,
+}
+
+impl PendingOperation {
+    fn complete(self, outcome: Outcome) -> Completion {
+        Completion {
+            index: self.index,
+            outcome,
+            final_read: self.is_final.then_some(self.operation),
+        }
+    }
 }
 
 impl Server {
@@ -66,18 +79,27 @@ impl Server {
             pending: BTreeMap::new(),
             positions: BTreeMap::new(),
             polled: BTreeMap::new(),
+            final_reads: FinalReads::new(),
         }
     }
 
     pub fn on_request(&mut self, operation: Operation, cx: &Context<MaelstromNode>) {
         let index = self.request_count;
         self.request_count += 1;
+        self.final_reads.observe(&operation);
+        let is_final = operation == Operation::FinalRead;
+        let operation = if is_final {
+            self.final_reads.next(self.settings.workload)
+        } else {
+            Some(operation)
+        };
+        let Some(operation) = operation else { return };
         let id = u64::from(cx.incarnation()) * IDS_PER_INCARNATION + TOPOLOGY_ID + 1 + index as u64;
         let mut client = u64::from(cx.me().0);
         while self.pending.values().any(|it| it.client == client) {
             client += u64::from(self.settings.servers);
         }
-        let mut body = self.encode(&operation);
+        let mut body = self.encode(&operation, is_final);
         body["msg_id"] = id.into();
         cx.set_timer(self.settings.timeout, Timer::Timeout(id));
         if self.startup_request.is_none() {
@@ -90,6 +112,7 @@ impl Server {
                 client,
                 operation,
                 body,
+                is_final,
             },
         );
     }
@@ -102,8 +125,8 @@ impl Server {
             )),
             (Timer::Startup, None) => (),
             (Timer::Timeout(id), _) => {
-                if let Some(PendingOperation { index, .. }) = self.pending.remove(id) {
-                    cx.indicate(Completion { index, outcome: Outcome::TimedOut });
+                if let Some(pending) = self.pending.remove(id) {
+                    cx.indicate(pending.complete(Outcome::TimedOut));
                 }
             }
         }
@@ -164,22 +187,33 @@ impl Server {
                     summary(body)
                 ));
             }
+            if let Err(reason) = check_fields(&response, None)
+                && id == TOPOLOGY_ID
+            {
+                self.program.fail(format!(
+                    "sent an invalid `{kind}_ok`: {reason}\n    body: {}",
+                    summary(body)
+                ));
+            }
             self.continue_startup(kind, cx);
         } else if let Entry::Occupied(entry) = self.pending.entry(id)
             && entry.get().client == client
         {
-            let PendingOperation {
-                index,
-                operation,
-                body: request,
-                ..
-            } = entry.remove();
+            let pending = entry.remove();
             cx.cancel_timer(&Timer::Timeout(id));
-            let outcome = decode(self.settings.workload, &operation, &request, body);
+            let outcome = decode(
+                self.settings.workload,
+                &pending.operation,
+                &pending.body,
+                body,
+            );
             let outcome =
                 outcome.unwrap_or_else(|reason| Outcome::Invalid(format!("{reason} in {body}")));
             self.update_positions(&outcome);
-            cx.indicate(Completion { index, outcome });
+            if pending.is_final {
+                self.final_reads.on_outcome(&outcome);
+            }
+            cx.indicate(pending.complete(outcome));
         }
     }
 
@@ -214,7 +248,7 @@ impl Server {
     }
 
     /// Returns the body of the request for an operation, without its `msg_id`.
-    fn encode(&self, operation: &Operation) -> Value {
+    fn encode(&mut self, operation: &Operation, is_final: bool) -> Value {
         let workload = self.settings.workload;
         match *operation {
             Operation::Echo(number) => {
@@ -226,17 +260,24 @@ impl Server {
             }
             Operation::Broadcast(message) => json!({"type": "broadcast", "message": message}),
             Operation::Add(delta) => json!({"type": "add", "delta": delta}),
-            Operation::Read => json!({"type": "read"}),
+            Operation::Read | Operation::FinalRead => json!({"type": "read"}),
             Operation::Send(key, message) => {
                 json!({"type": "send", "key": key.to_string(), "msg": message})
             }
-            Operation::Poll(keys) => {
-                let position = |key| (key, self.positions.get(&key).copied().unwrap_or(0));
-                json!({"type": "poll", "offsets": (0..keys).map(position).collect::<BTreeMap<_, _>>()})
+            Operation::Poll(first, keys) => {
+                let positions = if is_final {
+                    &self.final_reads.positions
+                } else {
+                    &self.positions
+                };
+                let position = |key| (key, positions.get(&key).copied().unwrap_or(0));
+                json!({"type": "poll", "offsets": (first..first + keys).map(position).collect::<BTreeMap<_, _>>()})
             }
-            Operation::CommitOffsets => json!({"type": "commit_offsets", "offsets": self.polled}),
-            Operation::ListCommittedOffsets(keys) => {
-                let keys: Vec<String> = (0..keys).map(|key| key.to_string()).collect();
+            Operation::CommitOffsets => {
+                json!({"type": "commit_offsets", "offsets": std::mem::take(&mut self.polled)})
+            }
+            Operation::ListCommittedOffsets(first, keys) => {
+                let keys: Vec<String> = (first..first + keys).map(|key| key.to_string()).collect();
                 json!({"type": "list_committed_offsets", "keys": keys})
             }
             Operation::Get(key) => json!({"type": "read", "key": key}),
@@ -289,9 +330,25 @@ fn field<T: DeserializeOwned>(body: &Value, name: &str) -> Result<T, String> {
     T::deserialize(value).map_err(|error| format!("field `{name}`: {error}"))
 }
 
-/// Parses a required collection. Go encodes an empty one as `null`.
+/// Parses a required list. Go encodes an empty one as `null`, which Maelstrom accepts for lists but not for maps.
 fn collection<T: DeserializeOwned + Default>(body: &Value, name: &str) -> Result<T, String> {
     field::<Option<T>>(body, name).map(Option::unwrap_or_default)
+}
+
+/// Checks that a successful response has no fields other than the header and `data`, as in Maelstrom's schemas.
+fn check_fields(response: &Value, data: Option<&str>) -> Result<(), String> {
+    response
+        .as_object()
+        .into_iter()
+        .flatten()
+        .try_for_each(|(name, value)| match name.as_str() {
+            "msg_id" if !value.is_i64() && !value.is_u64() => {
+                Err("expected `msg_id` to be an integer".to_owned())
+            }
+            "type" | "msg_id" | "in_reply_to" => Ok(()),
+            name if data == Some(name) => Ok(()),
+            name => Err(format!("unexpected field `{name}`")),
+        })
 }
 
 /// Validates the response to `request`. Returns the reason if it is invalid.
@@ -316,6 +373,20 @@ fn decode(
     if kind != expected {
         return Err(format!("expected the type `{expected}`"));
     }
+    check_fields(
+        response,
+        match operation {
+            Operation::Echo(_) => Some("echo"),
+            Operation::Generate => Some("id"),
+            Operation::Read if workload == Workload::Broadcast => Some("messages"),
+            Operation::Read | Operation::Get(_) => Some("value"),
+            Operation::Send(..) => Some("offset"),
+            Operation::Poll(..) => Some("msgs"),
+            Operation::ListCommittedOffsets(..) => Some("offsets"),
+            Operation::Txn(_) => Some("txn"),
+            _ => None,
+        },
+    )?;
     let elements = |name| {
         let mut elements: Vec<i64> = collection(response, name)?;
         elements.sort();
@@ -330,22 +401,25 @@ fn decode(
         Operation::Read if workload == Workload::GSet => elements("value")?,
         Operation::Read => Reply::Number(field(response, "value")?),
         Operation::Send(..) => Reply::Number(field(response, "offset")?),
-        Operation::Poll(_) => {
+        Operation::Poll(..) => {
             let requested: BTreeMap<u64, i64> = field(request, "offsets")?;
-            let logs: BTreeMap<u64, Option<Vec<(i64, i64)>>> = collection(response, "msgs")?;
-            let with_start = |(key, records): (u64, Option<_>)| {
-                let start = requested
-                    .get(&key)
-                    .ok_or_else(|| format!("key {key} was not requested"))?;
-                Ok((key, (*start, records.unwrap_or_default())))
-            };
+            let mut logs: BTreeMap<u64, Option<Vec<(i64, i64)>>> = field(response, "msgs")?;
+            if let Some(key) = logs.keys().find(|it| !requested.contains_key(it)) {
+                return Err(format!("key {key} was not requested"));
+            }
             Reply::Records(
-                logs.into_iter()
-                    .map(with_start)
-                    .collect::<Result<_, String>>()?,
+                requested
+                    .into_iter()
+                    .map(|(key, start)| {
+                        (
+                            key,
+                            (start, logs.remove(&key).flatten().unwrap_or_default()),
+                        )
+                    })
+                    .collect(),
             )
         }
-        Operation::ListCommittedOffsets(_) => Reply::Offsets(collection(response, "offsets")?),
+        Operation::ListCommittedOffsets(..) => Reply::Offsets(field(response, "offsets")?),
         Operation::Get(_) => Reply::Values(vec![field(response, "value")?]),
         Operation::Txn(_) => {
             decode_transaction(workload, field(request, "txn")?, field(response, "txn")?)?

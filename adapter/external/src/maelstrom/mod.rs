@@ -6,6 +6,8 @@
 
 mod check;
 mod clients;
+mod final_reads;
+mod generator;
 mod operation;
 mod outcome;
 mod services;
@@ -76,7 +78,14 @@ impl ProtocolSpec for MaelstromSettings {
     type Links = FairLoss;
 
     fn check(&self, reader: &dyn Reader, request: &Request) {
-        if !self.workload.accepts(&request.operation) {
+        if request.generator.mix.is_some_and(|it| it != self.workload) {
+            reader.error(
+                ErrorKind::Conflict,
+                "workload",
+                "this is not the protocol's workload",
+                format!("expected `{}`", self.workload),
+            );
+        } else if !self.workload.accepts(&request.operation) {
             let title = format!(
                 "the workload `{:?}` has no operation `{request}`",
                 self.workload

@@ -1,20 +1,14 @@
-//! The operations of all workloads, their syntax in scenarios, and the arguments of repeated operations.
+//! The operations of all workloads, and their syntax in scenarios.
 
 use std::fmt;
 
-use kernel::canonical::StableHasher;
-use kernel::port_spec::{MetricSpec, PortSpec, PropertySpec};
+use kernel::port_spec::{Correlate, Correlation, Explainer, MetricSpec, PortSpec, PropertySpec};
 use kernel::prelude::*;
+use kernel::property::Observation;
 use macros::payload;
 
-use super::{Completion, check};
-
-/// The number of repetitions after which an operation moves to new keys. Short histories are faster to check.
-const REPETITIONS_PER_KEY_SET: u64 = 200;
-/// The number of distinct values that repeated `Put` and `Cas` operations use. With few values, a `Cas` often succeeds.
-const REGISTER_VALUES: u64 = 5;
-/// The distance between the values that two repetitions of an explicit transaction write.
-const EXPLICIT_VALUE_STEP: i64 = 1_000;
+use super::generator::Generator;
+use super::{Completion, Workload, check};
 
 /// The port between Maelstrom's clients and the property checkers.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -31,10 +25,10 @@ impl Port for MaelstromPort {
 pub struct Request {
     /// The operation.
     pub operation: Operation,
-    /// The number of keys that repetitions choose from.
-    keys: u64,
-    /// Maximum length of a generated transaction, or `None` if the transaction is explicit.
-    length: Option<u64>,
+    /// The number of the repetition.
+    pub(super) number: u64,
+    /// The parameters of the random arguments.
+    pub(super) generator: Generator,
 }
 
 /// An operation of a client. `Display` prints it in the syntax of scenarios.
@@ -56,14 +50,14 @@ pub enum Operation {
     /// Appends a message to the log with the given key.
     #[display("Send(key: {_0}, msg: {_1})")]
     Send(u64, i64),
-    /// Reads new messages from this many logs.
-    #[display("Poll(keys: {_0})")]
-    Poll(u64),
+    /// Reads new messages from a range of logs, given by its first key and its length.
+    #[display("Poll(key: {_0}, keys: {_1})")]
+    Poll(u64, u64),
     /// Commits the offsets that the node's clients have polled.
     CommitOffsets,
-    /// Reads the committed offsets of this many logs, and continues polling from there.
-    #[display("ListCommittedOffsets(keys: {_0})")]
-    ListCommittedOffsets(u64),
+    /// Reads the committed offsets of a range of logs, and continues polling from there.
+    #[display("ListCommittedOffsets(key: {_0}, keys: {_1})")]
+    ListCommittedOffsets(u64, u64),
     /// Reads a key.
     #[display("Get(key: {_0})")]
     Get(u64),
@@ -76,6 +70,8 @@ pub enum Operation {
     /// Executes a transaction.
     #[display("Txn(\"{}\")", _0.iter().map(MicroOp::to_string).collect::<Vec<_>>().join(" "))]
     Txn(Vec<MicroOp>),
+    /// Reads the next keys that the node has yet to read in full. If there are none, it never completes.
+    FinalRead,
 }
 
 /// One step of a transaction: `r1` reads key 1, and `w1=7` writes or appends 7 to it.
@@ -152,6 +148,10 @@ pub enum OperationArguments {
     },
     /// Read new messages from the logs.
     Poll {
+        /// First key.
+        #[setting(default = 0)]
+        key: u32,
+
         /// Number of keys in use at a time.
         #[setting(default = 5, range = 1..=1_000)]
         keys: u64,
@@ -160,6 +160,10 @@ pub enum OperationArguments {
     CommitOffsets,
     /// Read the committed offsets.
     ListCommittedOffsets {
+        /// First key.
+        #[setting(default = 0)]
+        key: u32,
+
         /// Number of keys in use at a time.
         #[setting(default = 5, range = 1..=1_000)]
         keys: u64,
@@ -200,6 +204,23 @@ pub enum OperationArguments {
         #[setting(default = 5, range = 1..=1_000)]
         keys: u64,
     },
+    /// Issue a random operation of a workload.
+    #[setting(shorthand)]
+    Random {
+        /// The protocol's workload.
+        workload: Workload,
+        /// Number of keys in use at a time.
+        #[setting(default = 5, range = 1..=500)]
+        keys: u64,
+        /// Maximum number of steps in a transaction.
+        #[setting(default = 4, range = 1..=100)]
+        length: u64,
+        /// Maximum number of writes to a key of a log or a transaction.
+        #[setting(default = 16, range = 1..=1_000_000)]
+        writes_per_key: u64,
+    },
+    /// Read the next keys or messages. With `clients`, it is repeated until the node has read all of them.
+    FinalRead,
     /// Execute a transaction.
     #[setting(shorthand)]
     Txn {
@@ -229,8 +250,16 @@ impl PortSpec for MaelstromPort {
 
     const DISPLAYS_OPERATIONS: bool = true;
 
+    const CORRELATE: Option<Correlate<Self>> = Some(|observation| match observation {
+        Observation::Indicated(_, completion) => {
+            Some(Correlation::Finished(completion.index as u64))
+        }
+        _ => None,
+    });
+
     fn request(arguments: OperationArguments) -> Request {
         use OperationArguments as Arguments;
+        let mut generator = Generator::DEFAULT;
         let (operation, keys) = match arguments {
             Arguments::Broadcast { message } => (Operation::Broadcast(message.into()), 1),
             Arguments::Read => (Operation::Read, 1),
@@ -238,9 +267,11 @@ impl PortSpec for MaelstromPort {
             Arguments::Generate => (Operation::Generate, 1),
             Arguments::Add { delta } => (Operation::Add(delta.into()), 1),
             Arguments::Send { key, msg, keys } => (Operation::Send(key.into(), msg.into()), keys),
-            Arguments::Poll { keys } => (Operation::Poll(keys), 1),
+            Arguments::Poll { key, keys } => (Operation::Poll(key.into(), keys), 1),
             Arguments::CommitOffsets => (Operation::CommitOffsets, 1),
-            Arguments::ListCommittedOffsets { keys } => (Operation::ListCommittedOffsets(keys), 1),
+            Arguments::ListCommittedOffsets { key, keys } => {
+                (Operation::ListCommittedOffsets(key.into(), keys), 1)
+            }
             Arguments::Get { key, keys } => (Operation::Get(key.into()), keys),
             Arguments::Put { key, value, keys } => (Operation::Put(key.into(), value.into()), keys),
             Arguments::Cas {
@@ -253,66 +284,48 @@ impl PortSpec for MaelstromPort {
                 steps,
                 length,
                 keys,
-            } if steps.is_empty() => {
-                let generated = Request {
-                    operation: Operation::Txn(steps),
-                    keys,
-                    length: Some(length),
-                };
-                return Self::nth_request(&generated, 0);
+            } => {
+                generator.length = length;
+                (Operation::Txn(steps), keys)
             }
-            Arguments::Txn { steps, keys, .. } => (Operation::Txn(steps), keys),
+            Arguments::FinalRead => (Operation::FinalRead, 1),
+            Arguments::Random {
+                workload,
+                keys,
+                length,
+                writes_per_key,
+            } => {
+                generator = Generator {
+                    mix: Some(workload),
+                    keys,
+                    length,
+                    writes_per_key,
+                };
+                (workload.templates().swap_remove(0), keys)
+            }
         };
         Request {
             operation,
-            keys,
-            length: None,
+            number: 0,
+            generator: Generator { keys, ..generator },
         }
     }
 
-    fn nth_request(request: &Request, n: u64) -> Request {
-        let mut hasher = StableHasher::default();
-        hasher.write_bytes(request.to_string().as_bytes().get(..3).unwrap_or_default());
-        let mut below = |bound: u64| {
-            hasher.write_word(n);
-            (hasher.finish() >> 16) % bound.max(1)
-        };
-        let first_key = n / REPETITIONS_PER_KEY_SET * request.keys;
-        let key = below(request.keys);
-        let [first, second] = [(); 2].map(|()| below(REGISTER_VALUES).cast_signed());
-        let count = n.cast_signed();
-        let operation = match (request.operation.clone(), request.length) {
-            (Operation::Echo(base), _) => Operation::Echo(base + count),
-            (Operation::Broadcast(base), _) => Operation::Broadcast(base + count),
-            (Operation::Add(max), _) => {
-                Operation::Add(max.signum() * (1 + below(max.unsigned_abs()).cast_signed()))
-            }
-            (Operation::Send(base, message), _) => Operation::Send(base + key, message + count),
-            (Operation::Get(base), _) => Operation::Get(base + first_key + key),
-            (Operation::Put(base, value), _) => {
-                Operation::Put(base + first_key + key, value + first)
-            }
-            (Operation::Cas(base, from, to), _) => {
-                Operation::Cas(base + first_key + key, from + first, to + second)
-            }
-            (Operation::Txn(_), Some(length)) => {
-                let steps = (0..=below(length)).map(|index| MicroOp {
-                    key: first_key + below(request.keys),
-                    write: (below(2) == 0).then_some((n * length + index + 1).cast_signed()),
-                });
-                Operation::Txn(steps.collect())
-            }
-            (Operation::Txn(mut steps), None) => {
-                let values = steps.iter_mut().filter_map(|step| step.write.as_mut());
-                values.for_each(|value| *value += count * EXPLICIT_VALUE_STEP);
-                Operation::Txn(steps)
-            }
-            (operation, _) => operation,
-        };
+    fn nth_request(request: &Request, number: u64) -> Request {
         Request {
-            operation,
-            ..*request
+            number,
+            ..request.clone()
         }
+    }
+
+    fn randomize(request: &mut Request, seed: u64) {
+        request.operation = request
+            .generator
+            .generate(&request.operation, request.number, seed);
+    }
+
+    fn jepsen_history() -> Option<Box<dyn Explainer<Self>>> {
+        Some(Box::new(check::History::default()))
     }
 
     fn properties() -> Vec<PropertySpec<Self>> {

@@ -20,6 +20,8 @@ pub struct Completion {
     pub index: usize,
     /// The result.
     pub outcome: Outcome,
+    /// The operation that a `FinalRead` stood for.
+    pub final_read: Option<super::Operation>,
 }
 
 /// The result of an operation.

@@ -1,11 +1,12 @@
 //! The workloads, and the neighbors that the broadcast workload suggests.
 
-use macros::Settings;
+use macros::{Settings, payload};
 
 use super::Operation;
 
 /// The interface that a program implements.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Settings)]
+#[payload(Copy)]
+#[derive(derive_more::Display, Settings)]
 pub enum Workload {
     /// Returns the payload of each request.
     Echo,
@@ -45,6 +46,40 @@ impl Workload {
         }
     }
 
+    /// Returns whether the operations have keys.
+    #[must_use]
+    pub const fn has_keys(self) -> bool {
+        matches!(
+            self,
+            Workload::Kafka | Workload::LinKv | Workload::TxnRwRegister | Workload::TxnListAppend
+        )
+    }
+
+    /// Returns the operations from which `Random` samples, each with the same probability.
+    pub(super) fn templates(self) -> Vec<Operation> {
+        use Operation::{
+            Add, Cas, CommitOffsets, Get, ListCommittedOffsets, Poll, Put, Read, Send,
+        };
+        match self {
+            Workload::Echo => vec![Operation::Echo(0)],
+            Workload::UniqueIds => vec![Operation::Generate],
+            Workload::Broadcast | Workload::GSet => vec![Operation::Broadcast(0), Read],
+            Workload::GCounter => vec![Add(5), Read],
+            Workload::PnCounter => vec![Add(5), Add(-5), Read, Read],
+            Workload::Kafka => vec![
+                Send(0, 0),
+                Send(0, 0),
+                Send(0, 0),
+                Poll(0, 1),
+                Poll(0, 1),
+                CommitOffsets,
+                ListCommittedOffsets(0, 1),
+            ],
+            Workload::LinKv => vec![Get(0), Put(0, 0), Cas(0, 0, 0)],
+            Workload::TxnRwRegister | Workload::TxnListAppend => vec![Operation::Txn(Vec::new())],
+        }
+    }
+
     pub(super) fn accepts(self, operation: &Operation) -> bool {
         let is_counter = matches!(self, Workload::GCounter | Workload::PnCounter);
         let is_set = matches!(self, Workload::Broadcast | Workload::GSet);
@@ -54,11 +89,12 @@ impl Workload {
             Operation::Broadcast(_) => is_set,
             Operation::Add(..0) => self == Workload::PnCounter,
             Operation::Add(_) => is_counter,
+            Operation::FinalRead => self.has_keys(),
             Operation::Read => is_set || is_counter,
             Operation::Send(..)
-            | Operation::Poll(_)
+            | Operation::Poll(..)
             | Operation::CommitOffsets
-            | Operation::ListCommittedOffsets(_) => self == Workload::Kafka,
+            | Operation::ListCommittedOffsets(..) => self == Workload::Kafka,
             Operation::Get(_) | Operation::Put(..) | Operation::Cas(..) => self == Workload::LinKv,
             Operation::Txn(_) => matches!(self, Workload::TxnRwRegister | Workload::TxnListAppend),
         }

@@ -63,6 +63,7 @@ pub struct ExportArgs {
 pub fn export(out: Console, registry: &Registry, args: &ExportArgs) -> Result<Exit, Error> {
     match args.to {
         ExportFormat::Bundle => bundle::export_bundle(out, registry, args)?,
+        ExportFormat::Jepsen => export_history(out, registry, args)?,
         // Streaming formats read the trace in chunks, so its length does not matter.
         ExportFormat::Jsonl | ExportFormat::Csv if args.filter.why.is_none() => {
             export_streaming(out, args)?
@@ -70,6 +71,32 @@ pub fn export(out: Console, registry: &Registry, args: &ExportArgs) -> Result<Ex
         _ => export_loaded(out, registry, args)?,
     }
     Ok(Exit::Success)
+}
+
+/// Repeats the run, because its trace has only summaries of the operations.
+fn export_history(out: Console, registry: &Registry, args: &ExportArgs) -> Result<(), Error> {
+    if args.filter != EventFilter::default() {
+        return Err(Error::usage(
+            "a history contains the whole run; remove the event filters",
+        ));
+    }
+    let (text, path) =
+        run_directory::read(&args.runs, &args.run, run_directory::RESULT).map_err(Error::read)?;
+    let result: serde_json::Value =
+        serde_json::from_str(&text).map_err(|error| Error::file(&path, error))?;
+    let resolved = containing_run_dir(&args.runs, &path).join(run_directory::RESOLVED);
+    let scenario = load_resolved_scenario(registry, &resolved)
+        .ok_or_else(|| crate::files::unreadable_scenario(&resolved))?;
+    crate::plan::require_consent(&scenario)?;
+    let (fingerprint, lines) = scenarios::run::jepsen_history(&scenario).map_err(Error::usage)?;
+    if result["fingerprint"] != engine::trace::format_fingerprint(fingerprint) {
+        return Err(Error::usage(
+            "the program no longer reproduces this run; run the scenario again",
+        ));
+    }
+    let mut target = Target::open(out, args, &path)?;
+    target.write(format!("; made by Stormglass\n{}\n", lines.join("\n")).as_bytes())?;
+    target.finish()
 }
 
 fn export_streaming(out: Console, args: &ExportArgs) -> Result<(), Error> {
@@ -222,7 +249,9 @@ fn render(
             };
             shiviz::render(trace, is_selected)
         }
-        ExportFormat::Bundle => unreachable!("a bundle is not rendered from events"),
+        ExportFormat::Bundle | ExportFormat::Jepsen => {
+            unreachable!("this format is not rendered from events")
+        }
         ExportFormat::Perfetto => perfetto::render(trace, selected),
         ExportFormat::Pcapng => return Ok(pcapng::render(trace, selected)),
         ExportFormat::Otlp => {

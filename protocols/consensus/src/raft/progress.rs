@@ -16,6 +16,8 @@ pub struct FollowerProgress {
     pub acked_round: u64,
     /// The heartbeat round in which the leader last sent entries.
     pub sent_round: u64,
+    /// Whether the last batch or chunk is too large to repeat with every heartbeat.
+    pub has_sent_bulk: bool,
     /// Number of snapshot bytes that the follower has acknowledged during a chunked transfer.
     pub snapshot_offset: u64,
     /// Whether the follower has responded since the last quorum check.
@@ -32,6 +34,7 @@ impl FollowerProgress {
             is_probing: true,
             acked_round: 0,
             sent_round: 0,
+            has_sent_bulk: false,
             snapshot_offset: 0,
             recently_active: true,
         }

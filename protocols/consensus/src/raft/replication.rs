@@ -4,13 +4,17 @@ use alloc::vec;
 use alloc::vec::Vec;
 
 use kernel::prelude::*;
+use kernel::wire;
 
 use super::bug::Bug;
-use super::log::{EntryPayload, LogEntry, LogPosition};
+use super::log::{EntryPayload, LogEntry, LogPosition, Snapshot};
 use super::message::{AppendResult, Message, Timer};
 use super::persistent_state::DiskWrite;
 use super::snapshot::install_snapshot_message;
 use super::state::{Raft, Role};
+
+/// The size in bytes above which a probe or a snapshot is resent only when it is known to be lost.
+const BULK_BYTES: usize = 1024;
 
 /// Leader side.
 impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
@@ -99,7 +103,9 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
                 }
             }
             AppendResult::ChunkReceived(bytes) => {
-                if peer.is_probing && peer.on_chunk_acked(bytes) {
+                // A response to a later heartbeat shows that the chunk was lost.
+                let is_lost = peer.has_sent_bulk && peer.sent_round < round;
+                if peer.is_probing && (peer.on_chunk_acked(bytes) || is_lost) {
                     self.send_entries(from, fx);
                 }
             }
@@ -166,11 +172,13 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
                 term,
                 round,
             );
+            peer.has_sent_bulk = wire::size(&install) > BULK_BYTES;
             return fx.send(to, install);
         };
         let entries = log
             .entries_after(prev_log.index, self.settings.max_batch_size)
             .to_vec();
+        peer.has_sent_bulk = peer.is_probing && wire::size(&entries) > BULK_BYTES;
         if !peer.is_probing {
             peer.next_index += entries.len() as u64;
         }
@@ -185,7 +193,7 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
     }
 
     /// Sends an empty `AppendEntries` if the follower's log is known to match the leader's. If no match is known, sends
-    /// another probe or the snapshot.
+    /// another probe or the snapshot, but without bulk data that may still be in flight.
     fn send_heartbeat(&mut self, to: NodeId, fx: &mut impl Effects<Self>) {
         let Role::Leader(leader) = &mut self.role else {
             return;
@@ -194,9 +202,37 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
         let Some(peer) = leader.peers.get_mut(&to) else {
             return;
         };
-        let prev_log = self.persistent.log.position(peer.match_index);
-        let Some(prev_log) = prev_log.filter(|_| !peer.is_probing) else {
-            return self.send_entries(to, fx);
+        let log = &self.persistent.log;
+        let prev_log = match (
+            peer.is_probing,
+            log.position(peer.match_index),
+            log.position(peer.next_index - 1),
+        ) {
+            (false, Some(matched), _) => matched,
+            (true, _, Some(probed)) if peer.has_sent_bulk => probed,
+            (true, _, None) if peer.has_sent_bulk => {
+                let Snapshot {
+                    last_included,
+                    members,
+                    state,
+                } = log.snapshot();
+                let chunk = Snapshot {
+                    last_included: *last_included,
+                    members: members.clone(),
+                    state: Vec::new(),
+                };
+                return fx.send(
+                    to,
+                    Message::InstallSnapshotChunk {
+                        term: self.persistent.current_term,
+                        chunk,
+                        offset: peer.snapshot_offset,
+                        total_size: state.len() as u64,
+                        round,
+                    },
+                );
+            }
+            _ => return self.send_entries(to, fx),
         };
         let heartbeat = Message::AppendEntries {
             term: self.persistent.current_term,

@@ -5,11 +5,14 @@ use alloc::vec;
 use alloc::vec::Vec;
 
 use base::property_table::build_property_specs;
+use kernel::canonical::digest;
 use kernel::id::NodeId;
-use kernel::port_spec::{MetricSpec, PortSpec, PropertySpec};
+use kernel::port_spec::{Correlate, Correlation, MetricSpec, PortSpec, PropertySpec};
+use kernel::property::Observation;
 use kernel::settings::Variation;
 use kernel::text::Text;
 
+use super::LogIndication;
 use crate::replicated_log::property::{ASSERTABLE, LogMetrics, checker};
 use crate::replicated_log::{LogRequest, ReplicatedLog, SAMPLE_COMMANDS};
 
@@ -48,6 +51,18 @@ impl PortSpec for ReplicatedLog<Text> {
     type Operation = Operation;
 
     const SAMPLE_OPERATIONS: &'static [Variation] = &[SAMPLE_COMMANDS];
+
+    const CORRELATE: Option<Correlate<Self>> = Some(|observation| match observation {
+        Observation::Requested(_, LogRequest::Append(command)) => {
+            Some(Correlation::Started(digest(command).hash))
+        }
+        Observation::Requested(_, _) => Some(Correlation::Unsupported),
+        Observation::Indicated(_, LogIndication::Committed { command, .. }) => {
+            Some(Correlation::Finished(digest(command).hash))
+        }
+
+        _ => None,
+    });
 
     fn request(operation: Operation) -> Self::Request {
         match operation {

@@ -189,7 +189,7 @@ impl<Q: AtLeast<FairLoss>> Protocol for Broker<Q> {
                 }) if id.producer.node == from => self.on_produce(id, partition, records, fx),
                 Either::Right(GroupMessage::Leave { generation }) => {
                     let group_number = self.settings.groups.group_of(from);
-                    if generation == self.group(group_number).generation() {
+                    if self.group(group_number).was_member_in(from, generation) {
                         fx.disarm(SessionTimer(from));
                         self.on_leave(from, fx);
                     }
@@ -419,7 +419,11 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         }
         fx.arm(SessionTimer(member), self.settings.session_timeout);
         let group = self.group(group_number);
+        let is_known = group.members().any(|it| it == member);
         if group.join(member, incarnation) {
+            if is_known {
+                fx.mark("member_replaced");
+            }
             return self.rebalance(group_number, fx);
         }
         if generation != group.generation() {

@@ -241,6 +241,15 @@ impl<Q: AtLeast<FairLoss>> Protocol for LogConsumer<Q> {
         }
     }
 
+    /// Leaves the group, so that the broker reassigns the partitions without waiting for the session timeout.
+    fn leave(&mut self, fx: &mut impl Effects<Self>) {
+        let generation = self.generation;
+        fx.send(
+            self.settings.broker,
+            Either::Right(GroupMessage::Leave { generation }),
+        );
+    }
+
     fn invariants() -> Vec<Invariant> {
         vec![Invariant::global::<Self>(
             "bounded_buffer",

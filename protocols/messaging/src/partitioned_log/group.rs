@@ -106,8 +106,8 @@ pub enum RebalanceProtocol {
 pub(super) struct GroupState {
     rebalance: RebalanceProtocol,
     generation: Generation,
-    /// Current members and their incarnations.
-    members: BTreeMap<NodeId, u32>,
+    /// Current members, each with its incarnation and the generation in which it joined.
+    members: BTreeMap<NodeId, (u32, Generation)>,
     /// Owner of each partition.
     owners: BTreeMap<u32, PartitionOwner>,
 }
@@ -146,14 +146,25 @@ impl GroupState {
     /// Returns `true` if a later incarnation of `node` has joined the group.
     pub(super) fn is_stale_incarnation(&self, node: NodeId, incarnation: u32) -> bool {
         let member_incarnation = self.members.get(&node);
-        member_incarnation.is_some_and(|member_incarnation| *member_incarnation > incarnation)
+        member_incarnation.is_some_and(|(member_incarnation, _)| *member_incarnation > incarnation)
+    }
+
+    /// Returns whether `node` has been a member ever since `generation`.
+    pub(super) fn was_member_in(&self, node: NodeId, generation: Generation) -> bool {
+        self.members
+            .get(&node)
+            .is_some_and(|(_, joined)| (*joined..=self.generation).contains(&generation))
     }
 
     /// Adds a member. If the node or its incarnation is new, starts a new generation and returns `true`.
     pub(super) fn join(&mut self, node: NodeId, incarnation: u32) -> bool {
-        let is_new = self.members.insert(node, incarnation) != Some(incarnation);
+        let is_new = self
+            .members
+            .get(&node)
+            .is_none_or(|(known, _)| *known != incarnation);
         if is_new {
             self.bump_generation();
+            self.members.insert(node, (incarnation, self.generation));
         }
         is_new
     }

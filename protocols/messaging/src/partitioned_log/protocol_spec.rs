@@ -30,6 +30,7 @@ impl ProtocolSpec for PartitionedLogSettings {
         source: "Kreps, Narkhede, Rao 2011",
         layers: &["Producer, Broker or Member"],
         fault_model: FaultModel::CrashRecovery,
+        limit_marks: &["member_replaced"],
         warning_marks: &["poll_overdue", "offset_reset_to_latest", "offset_missing"],
         warning_settings: &[
             ("poll_overdue", "poll_max"),

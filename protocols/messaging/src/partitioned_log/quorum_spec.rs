@@ -39,6 +39,7 @@ impl ProtocolSpec for QuorumLogSettings {
         source: "Ongaro 2014; Redpanda",
         layers: &["Client or Broker", "Raft beside", "IdentityLink"],
         fault_model: FaultModel::CrashRecovery,
+        limit_marks: &["member_replaced"],
         warning_marks: &["poll_overdue", "offset_reset_to_latest", "offset_missing"],
         warning_settings: &[
             ("poll_overdue", "poll_max"),

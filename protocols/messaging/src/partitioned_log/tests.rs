@@ -617,9 +617,9 @@ fn leave_triggers_immediate_rebalance() {
         Either::Right(GroupMessage::Leave { generation })
     };
     assert_eq!(
-        receive(&mut harness, NodeId(1), leave(1)),
+        receive(&mut harness, NodeId(2), leave(1)),
         [],
-        "a stale Leave is ignored"
+        "node 2 joined in generation 2, so this Leave is stale"
     );
     let expected = [(2, assign(3, &[position(0, 0), position(1, 0)]))];
     assert_eq!(receive(&mut harness, NodeId(1), leave(2)), expected);

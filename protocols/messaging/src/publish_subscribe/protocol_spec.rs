@@ -6,6 +6,7 @@ use kernel::property::Metric;
 
 use super::{
     BacklogOverflow, Broker, BrokerSettings, Client, ClientSettings, Message, PubSubCluster, QoS,
+    Request, Watch,
 };
 use crate::common::BROKER;
 
@@ -67,6 +68,37 @@ impl ProtocolSpec for TopicsSettings {
     type Port = PubSubCluster;
     type Message = Message;
     type Links = FairLoss;
+
+    /// Applies the rules for wildcards of MQTT 5.0, §4.7.
+    fn check(&self, operation: &dyn Reader, request: &Req<Self::Port>) {
+        let (field, name, allows_wildcards) = match request {
+            Either::Left(Request::Publish { topic, .. }) => ("topic", &topic.name, false),
+            Either::Left(
+                Request::Subscribe(pattern)
+                | Request::Unsubscribe(pattern)
+                | Request::Watch(Watch { pattern, .. }),
+            ) => ("pattern", &pattern.0.name, true),
+            Either::Right(_) => return,
+        };
+        let is_valid = |(from_end, level): (usize, &str)| {
+            !level.contains(['+', '#'])
+                || allows_wildcards && (level == "+" || level == "#" && from_end == 0)
+        };
+        let label = match name.as_str() {
+            "" => "it must not be empty",
+            name if name.rsplit('/').enumerate().all(is_valid) => return,
+            _ if allows_wildcards => {
+                "a wildcard must be a whole level, and `#` must be the last one, as in `a/+/c/#`"
+            }
+            _ => "only a subscription can have the wildcards `+` and `#`",
+        };
+        operation.error(
+            ErrorKind::Malformed,
+            field,
+            alloc::format!("invalid {field}"),
+            label,
+        );
+    }
 
     fn fault_assumptions(&self, _: u32) -> FaultAssumptions {
         FaultTolerance::ALL_RESTART.into()

@@ -201,7 +201,12 @@ impl Binding {
 
     fn matches_headers(&self, properties: Option<&MessageProperties>) -> bool {
         let headers = properties.map_or(&[][..], |properties| &properties.headers);
-        let mut conditions = self.headers.iter();
+        // Arguments that start with `x-` are reserved (AMQP 0-9-1, §3.1.3.4).
+        let mut conditions = self.headers.iter().filter(
+            |(HeaderCondition::Exact(name) | HeaderCondition::Comparison { name, .. })| {
+                !name.as_str().starts_with("x-")
+            },
+        );
         match self.header_match {
             HeaderMatch::All => conditions.all(|condition| condition.matches(headers)),
             HeaderMatch::Any => conditions.any(|condition| condition.matches(headers)),

@@ -5,10 +5,13 @@ use alloc::vec;
 use alloc::vec::Vec;
 
 use base::property_table::build_property_specs;
+use kernel::canonical::digest;
 use kernel::either::Either;
-use kernel::port_spec::{MetricSpec, PortSpec, PropertySpec};
+use kernel::port_spec::{Correlate, Correlation, MetricSpec, PortSpec, PropertySpec};
+use kernel::property::Observation;
 use kernel::settings::Variation;
 
+use super::SagaEvent;
 use crate::saga::property::{ASSERTABLE, SagaMetrics, checker};
 use crate::saga::{Begin, SagaCluster, adapt_to_cluster};
 
@@ -23,6 +26,17 @@ impl PortSpec for SagaCluster {
     type Operation = Operation;
 
     const SAMPLE_OPERATIONS: &'static [Variation] = &[Variation::of(&["Begin"])];
+
+    const CORRELATE: Option<Correlate<Self>> = Some(|observation| match observation {
+        Observation::Indicated(_, Either::Left(SagaEvent::Started { saga, .. })) => {
+            Some(Correlation::Started(digest(saga).hash))
+        }
+        Observation::Indicated(_, Either::Left(SagaEvent::Finished(saga, _))) => {
+            Some(Correlation::Finished(digest(saga).hash))
+        }
+
+        _ => None,
+    });
 
     fn request(Operation::Begin: Operation) -> Self::Request {
         Either::Left(Begin)

@@ -5,9 +5,11 @@ use alloc::vec;
 use alloc::vec::Vec;
 
 use base::property_table::build_property_specs;
-use kernel::port_spec::{MetricSpec, PortSpec, PropertySpec};
+use kernel::port_spec::{Correlate, Correlation, MetricSpec, PortSpec, PropertySpec};
+use kernel::property::Observation;
 use kernel::settings::Variation;
 
+use super::Completion;
 use crate::shared_memory::property::{ASSERTABLE, AccessLatency, checker};
 use crate::shared_memory::{Access, SharedMemory};
 
@@ -35,6 +37,17 @@ impl PortSpec for SharedMemory {
         "Write(address: {node}, value: 100{n})",
         "Read(address: {node})",
     ])];
+
+    const CORRELATE: Option<Correlate<Self>> = Some(|observation| match observation {
+        Observation::Requested(_, access) => Some(Correlation::Started(
+            matches!(access, Access::Write(..)).into(),
+        )),
+        Observation::Indicated(_, completion) => Some(Correlation::Finished(
+            matches!(completion, Completion::Written).into(),
+        )),
+
+        _ => None,
+    });
 
     fn request(operation: Operation) -> Self::Request {
         match operation {

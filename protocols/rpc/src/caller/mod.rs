@@ -9,6 +9,7 @@ mod call;
 mod policy;
 mod pool;
 mod stack;
+mod streams;
 
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, VecDeque};
@@ -19,7 +20,7 @@ use kernel::prelude::*;
 use super::breaker::CircuitBreaker;
 use super::budget::RetryBudget;
 use super::layer::{MessageOf, RpcLayer};
-use super::message::{CallId, CallResult, Message, Timer};
+use super::message::{CallId, CallResult, Message, StreamId, Timer};
 use super::policy::{CallPolicy, RetryBudgetSettings};
 use super::table::Table;
 use crate::{CallOutcome, ErrorCause, Service};
@@ -29,6 +30,7 @@ pub(crate) use call::{CompletedCall, Hosts, NewCall};
 pub(crate) use policy::{OnTimeout, Policy, PoolMode};
 use pool::Pools;
 use stack::Step;
+use streams::Stream;
 
 /// The policies and the shared state of the calls to one service.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -96,6 +98,8 @@ pub(crate) struct Caller<S: Service> {
     incarnation: u32,
     calls: Table<Call<S::Request>>,
     pools: Pools,
+    streams: BTreeMap<StreamId, Stream<S>>,
+
     completed: VecDeque<CompletedCall<S::Request, S::Reply>>,
 }
 
@@ -106,6 +110,8 @@ impl<S: Service> Caller<S> {
             incarnation: 0,
             calls: Table::new(),
             pools: Pools::new(),
+            streams: BTreeMap::new(),
+
             completed: VecDeque::new(),
         }
     }
@@ -123,6 +129,7 @@ impl<S: Service> Caller<S> {
     pub(crate) fn reset(&mut self) {
         self.calls.clear();
         self.pools.clear();
+        self.streams.clear();
         for edge in &mut self.edges {
             *edge = Edge {
                 propagates_deadline: edge.propagates_deadline,
@@ -215,7 +222,7 @@ impl<S: Service> Caller<S> {
             Message::Chunk {
                 call_id, attempt, ..
             } => (call_id, attempt, None),
-            Message::Request { .. } | Message::Cancel { .. } => return,
+            Message::Request { .. } | Message::Cancel { .. } | Message::Frame(_) => return,
         };
         let (index, now) = (attempt.wrapping_sub(1) as usize, fx.monotonic());
         let call = self.calls.get_mut(call_id.number).filter(|call| {

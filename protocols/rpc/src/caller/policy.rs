@@ -191,12 +191,18 @@ pub(crate) struct PoolSettings {
     /// Idle time after which a connection is no longer reused. Default: unlimited.
     #[setting(positive)]
     pub idle_timeout: Option<SimDuration>,
+    /// Age after which a connection takes no new calls, and closes when its calls have ended. Default: unlimited.
+    #[setting(positive)]
+    pub max_age: Option<SimDuration>,
     /// Whether the header and the body of a request are separate writes.
     #[setting(default = false)]
     pub split_writes: bool,
     /// Time that the caller needs for each message of a streaming response before it reads the next one.
     #[setting(default = "0s")]
     pub read_time: SimDuration,
+    /// The server's window for each stream, in bytes.
+    #[setting(value = 0)]
+    pub window: u64,
 }
 
 /// The way in which concurrent calls share a connection.
@@ -222,6 +228,10 @@ pub(crate) enum PoolMode {
 }
 
 impl PoolMode {
+    pub(crate) const fn is_multiplexed(self) -> bool {
+        matches!(self, PoolMode::Multiplexed { .. })
+    }
+
     /// Returns the maximum number of calls per connection.
     pub(super) const fn concurrency(self) -> u32 {
         match self {

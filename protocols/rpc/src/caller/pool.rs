@@ -1,7 +1,7 @@
 //! Connection pools.
 //!
 //! A pool has a fixed number of slots. A call leases a slot, and the slot opens its connection when a request is
-//! written. The most recently released slot is reused first, so that few connections stay warm.
+//! written. The most recently released slot with a connection is reused first, so that few connections stay warm.
 
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
@@ -11,8 +11,9 @@ use kernel::prelude::*;
 
 use super::Caller;
 use super::call::{Call, Frame, Lease, Response, Route, State};
-use super::policy::{PoolMode, PoolSettings};
+use super::policy::PoolSettings;
 use super::stack::Step;
+use super::streams::{Stream, stream_of};
 use crate::layer::{MessageOf, RpcLayer};
 use crate::message::{Message, Timer};
 use crate::{ErrorCause, Service};
@@ -44,6 +45,8 @@ struct Pool {
     slots: Vec<Slot>,
     /// The slots that can take another call.
     available: Vec<u32>,
+    /// The slots whose connection is too old for new calls. They do not count toward the size.
+    retired: Vec<u32>,
     waiting: VecDeque<Member>,
 }
 
@@ -54,6 +57,32 @@ struct Slot {
     /// The attempts that wait for a response on the connection.
     attempts: Vec<Member>,
     last_released: LocalTime,
+    opened: LocalTime,
+}
+
+impl Pool {
+    /// Returns a position in `available`. Prefers a slot that has or is opening a connection.
+    fn select(&mut self) -> Option<usize> {
+        if self.available.is_empty()
+            && self.slots.len() - self.retired.len() < self.settings.size as usize
+        {
+            match self
+                .retired
+                .iter()
+                .position(|it| self.slots[*it as usize].leases == 0)
+            {
+                Some(position) => self.available.push(self.retired.swap_remove(position)),
+                None => {
+                    self.available.push(u32::try_from(self.slots.len()).ok()?);
+                    self.slots.push(Slot::default());
+                }
+            }
+        }
+        let mut slots = self.available.iter().map(|it| &self.slots[*it as usize]);
+        slots
+            .rposition(|it| it.connection.is_some() || it.leases > 0)
+            .or(self.available.len().checked_sub(1))
+    }
 }
 
 impl Pools {
@@ -139,6 +168,7 @@ impl<S: Service> Caller<S> {
                     settings,
                     slots: Vec::new(),
                     available: Vec::new(),
+                    retired: Vec::new(),
                     waiting: VecDeque::new(),
                 });
                 pools.len() - 1
@@ -167,27 +197,31 @@ impl<S: Service> Caller<S> {
         now: LocalTime,
         fx: &mut impl Effects<P>,
     ) -> Option<Lease> {
-        let pool = &mut self.pools.pools[index];
-        let count = u32::try_from(pool.slots.len()).ok()?;
-        if pool.available.is_empty() && count < pool.settings.size {
-            pool.slots.push(Slot::default());
-            pool.available.push(count);
+        loop {
+            let pool = &mut self.pools.pools[index];
+            let position = pool.select()?;
+            let lease = Lease {
+                pool: u32::try_from(index).ok()?,
+                slot: pool.available[position],
+            };
+            let (slot, settings) = (&mut pool.slots[lease.slot as usize], &pool.settings);
+            let has_passed = |limit: Option<SimDuration>, since| {
+                slot.connection.is_some() && limit.is_some_and(|it| now.since(since) >= it)
+            };
+            let is_old = has_passed(settings.max_age, slot.opened);
+            if slot.leases == 0 && (is_old || has_passed(settings.idle_timeout, slot.last_released))
+            {
+                self.close(lease, fx);
+            } else if is_old {
+                pool.retired.push(pool.available.remove(position));
+            } else {
+                slot.leases += 1;
+                if slot.leases == settings.mode.concurrency() {
+                    pool.available.remove(position);
+                }
+                return Some(lease);
+            }
         }
-        let lease = Lease {
-            pool: u32::try_from(index).ok()?,
-            slot: *pool.available.last()?,
-        };
-        let slot = &mut pool.slots[lease.slot as usize];
-        let is_expired = |timeout| slot.leases == 0 && now.since(slot.last_released) >= timeout;
-        let is_expired = pool.settings.idle_timeout.is_some_and(is_expired);
-        slot.leases += 1;
-        if slot.leases == pool.settings.mode.concurrency() {
-            pool.available.pop();
-        }
-        if is_expired {
-            self.close(lease, fx);
-        }
-        Some(lease)
     }
 
     /// Fails one attempt whose connection has ended, or continues one call that was waiting for a slot. Returns `false`
@@ -232,6 +266,7 @@ impl<S: Service> Caller<S> {
                 incarnation: self.incarnation,
                 number: pools.last_connection,
             };
+            pools.slot(lease).opened = fx.monotonic();
             pools.connections.insert(connection.number, lease);
             fx.request(P::socket(SocketRequest::Connect {
                 connection,
@@ -252,7 +287,11 @@ impl<S: Service> Caller<S> {
         if pools.settings(lease).split_writes {
             write(HEADER_BYTES, None);
         }
-        write(0, Some(request));
+        let settings = *pools.settings(lease);
+        match settings.mode.is_multiplexed() {
+            true => self.open_stream((connection, host), request, settings, fx),
+            false => write(0, Some(request)),
+        }
         host
     }
 
@@ -264,10 +303,7 @@ impl<S: Service> Caller<S> {
         attempt: Member,
         fx: &mut impl Effects<P>,
     ) {
-        let is_multiplexed = matches!(
-            self.pools.settings(lease).mode,
-            PoolMode::Multiplexed { .. }
-        );
+        let is_multiplexed = self.pools.settings(lease).mode.is_multiplexed();
         if !is_multiplexed && self.pools.slot(lease).attempts.contains(&attempt) {
             self.close(lease, fx);
         }
@@ -280,9 +316,12 @@ impl<S: Service> Caller<S> {
         attempt: Member,
         fx: &mut impl Effects<P>,
     ) {
+        self.close_stream(attempt, false, fx);
+        let pool = &self.pools.pools[lease.pool as usize];
+        let is_kept = pool.settings.keep_alive && !pool.retired.contains(&lease.slot);
         let attempts = &mut self.pools.slot(lease).attempts;
         attempts.retain(|it| *it != attempt);
-        if attempts.is_empty() && !self.pools.settings(lease).keep_alive {
+        if attempts.is_empty() && !is_kept {
             self.close(lease, fx);
         }
     }
@@ -312,6 +351,12 @@ impl<S: Service> Caller<S> {
                     }
                 }
             }
+            SocketEvent::Received { from, msg, .. }
+                if self.pools.settings(lease).mode.is_multiplexed() =>
+            {
+                fx.request(P::socket(SocketRequest::Read(connection)));
+                self.on_stream_message((connection, from), msg, fx);
+            }
             SocketEvent::Received { from, msg, .. } => {
                 match (&msg, self.pools.settings(lease).read_time) {
                     (Message::Chunk { .. }, time) if time > SimDuration::ZERO => {
@@ -329,6 +374,12 @@ impl<S: Service> Caller<S> {
                         ErrorCause::Reset
                     }
                 };
+                self.pools.slot(lease).attempts.retain(|it| {
+                    !self
+                        .streams
+                        .get(&stream_of(*it))
+                        .is_some_and(Stream::is_complete)
+                });
                 if cause == ErrorCause::Reset && !self.pools.slot(lease).attempts.is_empty() {
                     fx.mark("connection_lost");
                 }

@@ -319,6 +319,7 @@ impl<S: Service> Caller<S> {
                     fx.request(P::datagram(attempt.host, Message::Cancel { call_id, key }));
                 }
                 if let Some(lease) = route.lease {
+                    self.close_stream((call.number, number), action != OnTimeout::AcceptLate, fx);
                     self.abandon_on_connection(lease, (call.number, number), fx);
                 }
             }

@@ -1,22 +1,28 @@
 //! Incoming requests and connections: deduplication, load shedding, cancellation and replies.
 
+use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
 use base::link::tcp::{ConnectionId, SocketEvent, SocketRequest};
 use kernel::prelude::*;
 
+use super::streams::Stream;
 use super::{Executor, Job, JobTiming, Span};
+use crate::caller::PoolMode;
 use crate::layer::{MessageOf, ServerLayer};
-use crate::message::{CallId, CallResult, Deadline, Message, Waiter};
+use crate::message::{CallId, CallResult, Deadline, Message, StreamId, Waiter};
 use crate::server_state::{CallStatus, DedupRetention};
 use crate::services::ServerStatus;
 use crate::{IdempotencyKey, Service};
 
 /// A connection that the server has accepted.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Inbound {
-    /// Whether the next request is read only after the previous response has been written.
-    is_pipelined: bool,
+    /// With pipelining, the next request is read only after the previous response has been written.
+    pub mode: PoolMode,
+    /// The caller's window for each stream, in bytes.
+    pub window: u64,
+    pub streams: BTreeMap<StreamId, Stream>,
     /// The number of requests in progress.
     pending: u32,
     /// The jobs that wait for space in the send buffer.
@@ -75,7 +81,16 @@ impl<S: Service, T: Clone> Executor<S, T> {
                     && let Some(inbound) = self.connections.get_mut(&id)
                 {
                     inbound.pending += 1;
-                    if !inbound.is_pipelined {
+                    if inbound.mode.is_multiplexed() {
+                        inbound.streams.insert(
+                            waiter.stream(),
+                            Stream {
+                                unclaimed: P::request_stream(&request).0,
+                                ..Stream::default()
+                            },
+                        );
+                    }
+                    if !matches!(inbound.mode, PoolMode::Pipelined { .. }) {
                         fx.request(P::socket(SocketRequest::Read(id)));
                     }
                 }
@@ -96,7 +111,10 @@ impl<S: Service, T: Clone> Executor<S, T> {
                 self.admit(job, waiter, fx);
             }
             Message::Cancel { call_id, .. } => self.on_cancel(from, call_id, fx),
-            response => self.caller.on_message(from, response, fx),
+            msg => match connection {
+                Some(connection) => self.on_stream_message(connection, &msg, fx),
+                None => self.caller.on_message(from, msg, fx),
+            },
         }
     }
 
@@ -110,6 +128,18 @@ impl<S: Service, T: Clone> Executor<S, T> {
     ) {
         let number = self.jobs.insert(Job::new(task, key, request, now));
         self.workers.admit(number);
+    }
+
+    /// Like [`Executor::submit`], for a job that needs no thread.
+    pub(crate) fn spawn(
+        &mut self,
+        task: T,
+        key: IdempotencyKey,
+        request: S::Request,
+        now: LocalTime,
+    ) {
+        let number = self.jobs.insert(Job::new(task, key, request, now));
+        self.wake(number);
     }
 
     fn admit<P: ServerLayer<S>>(
@@ -228,6 +258,7 @@ impl<S: Service, T: Clone> Executor<S, T> {
         result: Option<CallResult<S::Reply>>,
         fx: &mut impl Effects<P>,
     ) {
+        let is_success = matches!(result, Some(CallResult::Success(_)));
         if let Some(result) = result {
             self.send(waiter, waiter.reply(key, result), fx);
         }
@@ -235,7 +266,14 @@ impl<S: Service, T: Clone> Executor<S, T> {
             && let Some(inbound) = self.connections.get_mut(&id)
         {
             inbound.pending -= 1;
-            if inbound.is_pipelined {
+            if inbound
+                .streams
+                .remove(&waiter.stream())
+                .is_some_and(|it| it.unclaimed > 0 && is_success)
+            {
+                fx.mark("stream_unread");
+            }
+            if matches!(inbound.mode, PoolMode::Pipelined { .. }) {
                 fx.request(P::socket(SocketRequest::Read(id)));
             }
         }
@@ -248,21 +286,23 @@ impl<S: Service, T: Clone> Executor<S, T> {
         msg: MessageOf<S>,
         fx: &mut impl Effects<P>,
     ) {
+        let is_reset =
+            |it: &Inbound| it.mode.is_multiplexed() && !it.streams.contains_key(&waiter.stream());
         fx.request(match waiter.connection {
             None => P::datagram(waiter.caller, msg),
-            Some(connection) => P::socket(SocketRequest::Write {
-                connection,
-                padding: 0,
-                msg: Some(msg),
-            }),
+            Some(id) if self.connections.get(&id).is_some_and(is_reset) => return,
+            Some(id) => P::write(id, msg),
         });
     }
 
     /// Registers an accepted connection.
-    pub(crate) fn accept(&mut self, connection: ConnectionId, is_pipelined: bool) {
+    pub(crate) fn accept(&mut self, connection: ConnectionId, mode: PoolMode, window: u64) {
         let inbound = Inbound {
-            is_pipelined,
-            ..Inbound::default()
+            mode,
+            window,
+            streams: BTreeMap::new(),
+            pending: 0,
+            blocked: Vec::new(),
         };
         self.connections.insert(connection, inbound);
     }
@@ -290,6 +330,11 @@ impl<S: Service, T: Clone> Executor<S, T> {
             SocketEvent::Closed { .. } => {
                 let failed = |job| (job, Some(CallResult::Unknown));
                 self.runnable.extend(inbound.blocked.drain(..).map(failed));
+                self.runnable.extend(
+                    core::mem::take(&mut inbound.streams)
+                        .into_values()
+                        .flat_map(Stream::fail),
+                );
                 self.connections.remove(&id);
             }
             _ => (),

@@ -81,6 +81,8 @@ pub(crate) enum Action<H: Handler> {
     /// Sends a message of a streaming response with this size in bytes, and waits for space in the send buffer.
     /// Results in an error if the connection has ended.
     Stream(u32),
+    /// Waits for the next message of a streaming request. Results in an error if the stream has ended.
+    Receive,
     /// Waits until another job wakes this one.
     Park,
     /// Ends the job.

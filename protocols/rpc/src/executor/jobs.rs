@@ -175,11 +175,28 @@ impl<S: Service, T: Clone> Executor<S, T> {
                         continue;
                     };
                     match self.connections.get_mut(&id) {
+                        Some(inbound) if inbound.mode.is_multiplexed() => {
+                            let written = self.update_stream(id, waiter.stream(), fx, |it| {
+                                (it.unread, it.message_size) = (it.unread + u64::from(size), size);
+                                it.writers.push(number);
+                            });
+                            match written {
+                                Some(()) => return,
+                                None => result = Some(CallResult::Unknown),
+                            }
+                        }
                         Some(inbound) => {
                             inbound.blocked.push(number);
                             return fx.request(P::socket(SocketRequest::Flush(id)));
                         }
                         None => result = Some(CallResult::Unknown),
+                    }
+                }
+                Action::Receive => {
+                    let waiter = job.waiters.first().copied();
+                    result = self.receive(number, waiter, fx);
+                    if result.is_none() {
+                        return;
                     }
                 }
                 Action::Park => return,

@@ -4,6 +4,7 @@
 mod admission;
 mod handler;
 mod jobs;
+mod streams;
 
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
@@ -156,11 +157,17 @@ impl<S: Service, T: Clone> Executor<S, T> {
         }
     }
 
+    /// Continues a job after [`Action::Park`].
+    pub(crate) fn wake(&mut self, job: u32) {
+        self.runnable.push_back((job, None));
+    }
+
     /// Handles a timer.
     pub(crate) fn on_timer<P: ServerLayer<S>>(&mut self, timer: Timer, fx: &mut impl Effects<P>) {
         match timer {
             Timer::Attempt(call) => self.caller.on_timer(call, fx),
             Timer::Read(connection) => self.caller.on_read_timer(connection, fx),
+            Timer::ReadStream(stream) => self.caller.on_stream_timer(stream, fx),
             Timer::Cpu(number) | Timer::Io(number) => {
                 let Some(Job { timing, .. }) = self.jobs.get_mut(number) else {
                     return;

@@ -44,6 +44,30 @@ pub enum Operation {
     Replicate(u64),
     /// Returns at most this number of rows whose version is greater than [`Request::key`], oldest first.
     Changes(u32),
+    /// Like `Invoke`, but the body is this number of separate messages, each of [`Request::size`].
+    Stream(u32),
+}
+
+impl Operation {
+    /// Returns the operation of a call that streams this number of messages.
+    pub(super) const fn invoke(messages: u32) -> Operation {
+        if messages == 0 {
+            Operation::Invoke
+        } else {
+            Operation::Stream(messages)
+        }
+    }
+}
+
+impl Request {
+    /// Returns the size of the body that travels with the request itself.
+    pub(super) const fn body_size(&self) -> u32 {
+        if matches!(self.operation, Operation::Stream(_)) {
+            0
+        } else {
+            self.size
+        }
+    }
 }
 
 /// A command for one entry of a cache.

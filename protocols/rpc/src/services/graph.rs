@@ -16,9 +16,15 @@ use kernel::text::Text;
 use super::program::Program;
 use super::rollout::elapsed;
 use super::settings::{ServiceSettings, Sharding, Store};
-use crate::caller::{Hosts, Policy, consistent_hash, hash_key};
+use crate::caller::{Hosts, Policy, PoolMode, consistent_hash, hash_key};
 use crate::worker_pool::ServerModel;
 pub(super) use builder::Builder;
+
+/// The title and the label of the error for a streaming call on another kind of edge.
+pub(super) const NEEDS_MULTIPLEXING: (&str, &str) = (
+    "a streaming request needs a multiplexed connection",
+    "add `Pool(size: 1, mode: Multiplexed)` to the caller's `calls`",
+);
 
 /// A valid service graph.
 #[derive(Clone, Debug, Default)]
@@ -71,6 +77,36 @@ impl Graph {
         index
             .or_else(|| self.services.iter().rposition(ServiceInfo::is_client))
             .unwrap_or(0)
+    }
+
+    fn mode(&self, caller: usize, callee: usize) -> PoolMode {
+        let caller = &self.services[caller];
+        let mut policies = caller
+            .edge(callee)
+            .into_iter()
+            .flat_map(|edge| &caller.edges[edge].1);
+        policies
+            .find_map(|it| match it {
+                Policy::Pool(pool) => Some(pool.mode),
+                _ => None,
+            })
+            .unwrap_or(PoolMode::OneAtATime)
+    }
+
+    /// Returns the mode of a connection. A real server learns it from the handshake.
+    pub(super) fn mode_between(&self, client: NodeId, server: NodeId) -> PoolMode {
+        self.mode(self.service_of(client), self.service_of(server))
+    }
+
+    /// Returns a node's receive window, in bytes.
+    pub(super) fn window_of(&self, node: NodeId) -> u64 {
+        self.services[self.service_of(node)].settings.tcp.window
+    }
+
+    /// Returns whether the service `caller` can stream messages to an endpoint.
+    pub(super) fn can_stream(&self, caller: usize, endpoint: usize) -> bool {
+        self.mode(caller, self.endpoints[endpoint].service)
+            .is_multiplexed()
     }
 
     /// Returns the index of an endpoint. The name of a service stands for its only endpoint.

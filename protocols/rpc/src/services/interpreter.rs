@@ -9,6 +9,7 @@ use kernel::prelude::*;
 use super::cache::Cache;
 use super::graph::{Graph, SharedGraph};
 use super::program::{CacheEntry, Command, Instruction, Op};
+use super::queue::{Content, QueueRequest, Receipt};
 use super::{CacheAccess, CacheEvent, Indication};
 use crate::CallResult;
 use crate::ErrorCause;
@@ -38,6 +39,8 @@ pub(super) struct SharedState {
     pub polled: Vec<(u64, u64)>,
     /// The indications that have not been emitted yet.
     pub indications: Vec<Indication>,
+    /// The requests to the queue that have not been emitted yet.
+    pub queue_requests: Vec<QueueRequest>,
     cache: Cache,
     /// The jobs that wait for another job's computation, by program, instruction and key.
     followers: BTreeMap<(usize, usize, u64), Vec<u32>>,
@@ -73,6 +76,8 @@ pub(super) struct Task {
     error: Option<Box<CallResult<Reply>>>,
     /// Whether a write or a call of this branch may have had an effect, so that it can no longer count as rejected.
     has_effect: bool,
+    /// The message that the job delivers.
+    receipt: Option<Receipt>,
 }
 
 impl Task {
@@ -83,6 +88,19 @@ impl Task {
             unparsed: size.into(),
             ..Task::default()
         }
+    }
+
+    /// Creates the task that delivers a message of the queue whose endpoint has this program.
+    pub(super) fn delivery(graph: &Graph, program: usize, receipt: Receipt) -> Option<Task> {
+        let pc = graph.programs[program]
+            .instructions
+            .iter()
+            .position(|it| matches!(it.op, Op::Deliver { .. }))?;
+        Some(Task {
+            pc,
+            receipt: Some(receipt),
+            ..Task::new(program, 0)
+        })
     }
 
     fn error(&self) -> CallResult<Reply> {
@@ -185,7 +203,9 @@ impl<'a> Run<'a, '_> {
             return None;
         }
         let sent = match self.instruction().op {
-            Op::Call { size, .. } | Op::Stream(size) => size,
+            Op::Call { size, messages, .. } => size.saturating_mul(messages.max(1)),
+            Op::Stream(size) => size,
+            Op::Receive | Op::Deliver { .. } => self.job.request.size,
             Op::Cache {
                 command: Command::Set,
                 ..
@@ -218,8 +238,30 @@ impl<'a> Run<'a, '_> {
             Op::Cpu(time) => return Some(Action::Compute(time.clone())),
             Op::Io(time) => return Some(Action::Wait(fx.draw("io", time))),
             Op::Stream(size) => return Some(Action::Stream(*size)),
-            Op::Call { endpoint, size } => {
-                return Some(self.call(*endpoint, (key, *size), Operation::Invoke, fx));
+            Op::Call {
+                endpoint,
+                size,
+                messages,
+            } => return Some(self.call(*endpoint, (key, *size), Operation::invoke(*messages), fx)),
+            Op::Receive => return Some(Action::Receive),
+            Op::Enqueue => {
+                let content = Content {
+                    call: self.job.key,
+                    key,
+                    size: self.job.request.size,
+                };
+                self.state
+                    .queue_requests
+                    .push(QueueRequest::Publish(self.job.number, content));
+                return Some(Action::Park);
+            }
+            Op::Deliver { endpoint } => {
+                return Some(self.call(
+                    *endpoint,
+                    (key, self.job.request.size),
+                    Operation::Invoke,
+                    fx,
+                ));
             }
             Op::Poll { endpoint } => {
                 return Some(self.call(*endpoint, (self.state.cursor, 0), Operation::Invoke, fx));
@@ -348,6 +390,18 @@ impl<'a> Run<'a, '_> {
             _ => task.pc + 1,
         };
         match (result, op) {
+            (None, Op::Enqueue) => self
+                .state
+                .indications
+                .push(Indication::Enqueued(self.job.key)),
+            (Some(CallResult::Success(_)), Op::Deliver { .. }) => {
+                self.state
+                    .queue_requests
+                    .extend(task.receipt.map(QueueRequest::Ack));
+                self.state
+                    .indications
+                    .push(Indication::Acknowledged(self.job.key));
+            }
             (None | Some(CallResult::Success(Reply::Miss)), _) => (),
             (Some(CallResult::Success(Reply::Row(number))), op) => {
                 let primary = self.graph.services[self.service].primary(me);

@@ -33,6 +33,9 @@ pub struct Invoke {
     /// The field holds bytes.
     #[setting(size, default = "0B")]
     pub size: u64,
+    /// Number of messages to stream, each of `size`. The handler reads them with `Receive`. Needs a multiplexed pool.
+    #[setting(default = 0, range = 0..=100_000)]
+    pub messages: u32,
 }
 
 /// A distribution of keys. Keys start at 0.
@@ -111,4 +114,10 @@ pub enum Indication {
     /// A poll started in a rerun whose workload ends at this time. The metrics omit the polls after that time.
     #[display("poll {_0} started")]
     Polling(IdempotencyKey, SimDuration),
+    /// A queue stored the message of this call.
+    #[display("message {_0} enqueued")]
+    Enqueued(IdempotencyKey),
+    /// A consumer acknowledged the message of this call.
+    #[display("message {_0} acknowledged")]
+    Acknowledged(IdempotencyKey),
 }

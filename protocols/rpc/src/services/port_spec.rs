@@ -5,15 +5,16 @@ use alloc::vec;
 use alloc::vec::Vec;
 
 use base::property_table::build_property_specs;
+use kernel::either::Either;
 use kernel::port_spec::{
-    Explainer, MetricSpec, PortSpec, PropertySpec, RequestSpan, ViolatedBound,
+    Correlate, Explainer, MetricSpec, PortSpec, PropertySpec, RequestSpan, ViolatedBound,
 };
-use kernel::property::{Metric, Property};
+use kernel::property::{Metric, Observation, Property};
 
 use super::critical_path::{CriticalPath, request_span};
 use crate::property::{Availability, CallMetrics, Latency};
 use crate::services::property::{ASSERTABLE, METRICS, OnRpc, Scope, Telemetry, checker};
-use crate::services::{Invoke, Keys, ServiceGraph};
+use crate::services::{Indication, Invoke, Keys, ServiceGraph};
 
 /// A workload operation.
 #[derive(macros::Settings)]
@@ -27,6 +28,13 @@ impl PortSpec for ServiceGraph {
     type Operation = Operation;
 
     const LABELED_METRICS: &'static [Metric] = METRICS;
+
+    const CORRELATE: Option<Correlate<Self>> = Some(|observation| match observation {
+        Observation::Indicated(_, Indication::Rpc(Either::Left(event))) => {
+            Some(event.correlation())
+        }
+        _ => None,
+    });
 
     fn request(Operation::Call(request): Operation) -> Self::Request {
         request

@@ -40,6 +40,14 @@ pub(super) enum Op {
     Call {
         endpoint: usize,
         size: u32,
+        messages: u32,
+    },
+    Receive,
+    /// Stores the request in this node's queue.
+    Enqueue,
+    /// Calls the consumer of this node's queue, and acknowledges the message if that succeeds. Each delivery starts here.
+    Deliver {
+        endpoint: usize,
     },
     /// Calls a cache. Jumps to `on_hit` if the command finds a value.
     Cache {

@@ -4,17 +4,19 @@ use alloc::boxed::Box;
 use alloc::format;
 use alloc::sync::Arc;
 
-use base::link::IdentityLink;
-use base::link::tcp::{Segment, Tcp};
+use base::link::tcp::{Segment, Tcp, Tls};
 use kernel::prelude::*;
+use kernel::property::Metric;
 use kernel::protocol_spec::Shorthand;
 use kernel::settings::{Named, SpannedText};
 use kernel::text::Text;
 
-use super::graph::{Builder, SharedGraph};
+use super::framing::Framing;
+use super::graph::{Builder, NEEDS_MULTIPLEXING, SharedGraph};
 use super::instance::Instance;
 use super::message::Datagram;
 use super::program::BODY_MAX;
+use super::queue::QueueLayer;
 use super::settings::ServiceSettings;
 use crate::RetryRpcSettings;
 use crate::layer::MessageOf;
@@ -33,6 +35,12 @@ const DEFAULT_CLIENT: &str = "client";
     coalesced = "a cache miss waited for a concurrent computation of the same key",
     process_stopped = "a process was killed, stopped for an upgrade or removed by an autoscaler",
     process_started = "a process restarted after it had stopped",
+    redelivered = "a queue delivered a message again",
+    visibility_timeout = "a message of a queue was not acknowledged within `visibility`",
+    http2_window_full = "a multiplexed connection filled its receiver's fixed `tcp.window`; some HTTP/2 libraries would grow that window",
+    stream_ended = "a `Receive` step failed, because its request had no more messages",
+    stream_unread = "a handler succeeded without a `Receive` for each message of its request, so the rest was not sent",
+    body_in_datagram = "a large body used no bandwidth, because its call has no `Pool` and is a single datagram",
     scaled_up = "new replicas started to serve requests",
     scaled_down = "an autoscaler removed replicas",
 )]
@@ -100,7 +108,19 @@ impl ProtocolSpec for ServicesSettings {
         fault_model: FaultModel::CrashRecovery,
         not_guaranteed: &["at_most_once_effect", "read_your_writes", "monotonic_reads"],
         warning_marks: &["process_stopped"],
-        gauges: RetryRpcSettings::INFO.gauges,
+        limit_marks: &[
+            "body_in_datagram",
+            "http2_window_full",
+            "stream_ended",
+            "stream_unread",
+        ],
+        gauges: &[
+            RetryRpcSettings::INFO.gauges[0],
+            Metric::gauge(
+                "depth",
+                "messages in a queue, including unacknowledged ones",
+            ),
+        ],
         template: Template {
             parameters: r#"services: {"hello": (on: {"get": [Cpu("1ms")]})}"#,
             deadline: "20s",
@@ -120,6 +140,19 @@ impl ProtocolSpec for ServicesSettings {
             name.as_str(),
             &self.graph.callable_endpoints(),
         );
+        let mut clients =
+            (0..self.graph.services.len()).filter(|it| self.graph.services[*it].is_client());
+        if request.messages > 0
+            && endpoint
+                .is_some_and(|endpoint| !clients.all(|it| self.graph.can_stream(it, endpoint)))
+        {
+            operation.error(
+                ErrorKind::Unsupported,
+                "messages",
+                NEEDS_MULTIPLEXING.0,
+                "add `Pool(size: 1, mode: Multiplexed)` to the `calls` of every client",
+            );
+        }
         if request.size > BODY_MAX.into() {
             operation.error(
                 ErrorKind::OutOfRange,
@@ -155,6 +188,11 @@ impl ProtocolSpec for ServicesSettings {
                 .map(|field| format!("services.{}.{field}", it.name.as_str()))
         });
         Instrumentation {
+            has_tls: self
+                .graph
+                .services
+                .iter()
+                .any(|it| it.settings.tcp.tls != Tls::Off),
             fault_settings: faults.collect(),
             labels: Some(Box::new(self.graph.clone())),
             ..Instrumentation::default()
@@ -174,7 +212,9 @@ impl ProtocolSpec for ServicesSettings {
 
     fn layers(self, node: NodeId) -> impl Layers<Self> {
         let service = self.graph.service_of(node);
-        let tcp = Tcp::new(self.graph.services[service].settings.tcp);
-        Instance::new(self.graph, node, self.links_duplicate).over(IdentityLink::new().beside(tcp))
+        let ServiceSettings { tcp, store, .. } = &self.graph.services[service].settings;
+        let transport = QueueLayer::new(store.as_ref(), node)
+            .beside(Framing::new(self.graph.clone(), tcp.window).over(Tcp::new(*tcp)));
+        Instance::new(self.graph, node, self.links_duplicate).over(transport)
     }
 }

@@ -96,6 +96,18 @@ pub(super) enum Store {
         #[setting(default = Fixed("0s"))]
         lag: Sampler,
     },
+    /// A durable queue on each node, which delivers each message at least once. The optional handler `publish` defines its cost.
+    #[setting(shorthand)]
+    Queue {
+        /// Endpoint that consumes the messages. A successful response acknowledges a message.
+        to: SpannedText,
+        /// Maximum number of unacknowledged messages per node.
+        #[setting(default = 10, range = 1..=100_000)]
+        prefetch: u32,
+        /// Time after which an unacknowledged message is redelivered.
+        #[setting(default = "30s", positive)]
+        visibility: SimDuration,
+    },
 }
 
 /// The polling of a database. Each node polls independently, and starts over after a restart.

@@ -30,7 +30,21 @@ pub(super) enum Step {
         /// Size of the request body.
         #[setting(size, default = "0B")]
         size: u64,
+        /// Number of messages to stream, each of `size`. The handler reads them with `Receive`. Needs a multiplexed pool.
+        #[setting(default = 0, range = 0..=100_000)]
+        messages: u32,
     },
+    /// Publishes a message with the request's key, and waits only until the queue has stored it.
+    #[setting(shorthand)]
+    Publish {
+        /// Service with `store: Queue(..)`.
+        to: SpannedText,
+        /// Size of the message.
+        #[setting(size, default = "0B")]
+        size: u64,
+    },
+    /// Waits for the next message of a streaming request. Fails if the request has no more messages.
+    Receive,
     /// Runs several steps concurrently and waits for all of them.
     #[setting(shorthand)]
     Parallel {
@@ -119,7 +133,7 @@ pub(super) enum Step {
         #[setting(size)]
         size: u64,
     },
-    /// Sends one message of a streaming response. Blocks while the connection's send buffer is full.
+    /// Sends one message of a streaming response. Blocks while the stream's window or the send buffer is full.
     #[setting(shorthand)]
     Stream {
         /// Size of the message.

@@ -532,7 +532,7 @@ fn rejects_invalid_workload_entries() {
     for (schedule, message) in [
         (
             "",
-            "error[S103]: a workload entry requires `at`, `every` or `rate` (add `at: \"1ms\"`, or `every: \"20ms\", until: \"4s\"`)",
+            "error[S103]: a workload entry requires `at`, `every`, `rate` or `clients` (add `at: \"1ms\"`, or `every: \"20ms\", until: \"4s\"`)",
         ),
         (
             "at: \"1ms\", every: Fixed(\"1ms\"),",

@@ -82,8 +82,12 @@ struct Explainer<'a> {
     target: Target,
 }
 
-/// A change that may prevent the failure, and the phrase that introduces it.
-type Counterfactual<'a> = (String, Box<dyn Fn(&mut Setup) + Send + Sync + 'a>);
+/// A change that may prevent the failure, after the phrase that introduces it and the ID of the fault that it removes entirely.
+type Counterfactual<'a> = (
+    String,
+    Option<String>,
+    Box<dyn Fn(&mut Setup) + Send + Sync + 'a>,
+);
 
 impl Explainer<'_> {
     fn explain_from_own_trace(&self) -> Vec<ExplanationStep> {
@@ -135,13 +139,21 @@ impl Explainer<'_> {
                 ))
             }));
         }
-        for (phrase, change) in self.counterfactuals(causes) {
+        for (phrase, removed, change) in self.counterfactuals(causes) {
             let other = self.record(change);
             if target.recurs(&reduced, &other) {
                 continue;
             }
             // Such a cause only determines which operation is affected, so the runs' difference does not explain the failure.
             if target.kind(&other).is_some() && target.kind(&other) == target.kind(&reduced) {
+                if let Some(index) = steps
+                    .iter()
+                    .position(|it| removed.is_some() && it.cause == removed)
+                {
+                    let mut step = steps.remove(index);
+                    step.text.insert_str(0, "incidental ");
+                    steps.push(step);
+                }
                 steps.push(ExplanationStep::note(format!(
                     "but the same kind of violation also occurs {phrase}: {}",
                     self.symptom(&other)
@@ -366,10 +378,12 @@ event.id <= focus.end && matches!(event.kind, Kind::Crash(fault) | Kind::Fault(f
             return vec![
                 (
                     "if no message has to wait for bandwidth".to_owned(),
+                    None,
                     Box::new(unthrottle),
                 ),
                 (
                     format!("if every message takes {}", latency.rounded()),
+                    None,
                     Box::new(equalize),
                 ),
             ];
@@ -408,6 +422,8 @@ event.id <= focus.end && matches!(event.kind, Kind::Crash(fault) | Kind::Fault(f
             };
             Some((
                 format!("without {part}{}{others}", self.fault(cause.fault)?.id),
+                part.is_empty()
+                    .then_some(self.fault(cause.fault)?.id.clone()),
                 Box::new(move |setup| keep_only(setup, &rest)),
             ))
         };

@@ -412,6 +412,25 @@ impl<'a> Selection<'a> {
                 it.id < anchor.id && it.node == anchor.node && matches!(it.kind, Kind::Mark(_))
             });
             self.add_distinct(marks, 0, 2);
+            // Without an operation to follow, the repeated decisions and the last activity reveal a livelock.
+            let later = self
+                .past
+                .iter()
+                .filter(|it| it.id > anchor.id && focus.subject.is_none());
+            self.add_groups(
+                later
+                    .clone()
+                    .filter(|it| matches!(it.kind, Kind::Mark(_)))
+                    .map(|it| (it.kind.fields().text, it)),
+                2,
+                1,
+            );
+            if let Some(timer) = later.clone().rfind(|it| matches!(it.kind, Kind::Timer(_)))
+                && let Some(send) =
+                    effects(trace, timer).find(|it| matches!(it.kind, Kind::Send { .. }))
+            {
+                self.add([timer, send]);
+            }
             self.consequences(anchor)
         } else {
             self.happened_before(anchor)

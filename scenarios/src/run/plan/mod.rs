@@ -109,6 +109,13 @@ pub(super) fn scheduled_job(scenario: &Scenario, index: usize) -> ScheduledJob {
 fn interarrival_times(every: &RequestInterval, key: u64, nodes: usize) -> sim::Interarrival {
     let distribution = match every {
         RequestInterval::Period(period) => return sim::Interarrival::Period(*period),
+        RequestInterval::ClosedLoop { clients, think } => {
+            return sim::Interarrival::ClosedLoop {
+                clients: *clients,
+                think: sampler(think),
+                stream: key,
+            };
+        }
         RequestInterval::Random(distribution) => distribution,
         RequestInterval::Poisson(mean) => &Delay::Exponential {
             mean: mean.saturating_mul(nodes.max(1) as u64),

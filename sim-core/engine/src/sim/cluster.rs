@@ -12,6 +12,7 @@ use kernel::canonical::{Digest, digest};
 use kernel::env::Env;
 use kernel::id::NodeId;
 use kernel::port::Group;
+use kernel::port_spec::Correlation;
 use kernel::property::{Measurement, Moment, RunEnd};
 use kernel::protocol::StateSummary;
 use kernel::time::{LocalTime, SimDuration, SimTime};
@@ -231,7 +232,10 @@ pub trait Cluster {
     fn decode_request(&mut self, bytes: &[u8]) -> Option<(u32, u64)>;
 
     /// Creates request number `n` (counting from 0) of a job and returns its slot and hash.
-    fn create_request(&mut self, job: u32, n: u64) -> (u32, u64);
+    fn create_request(&mut self, job: u32, n: u64, seed: u64) -> (u32, u64);
+
+    /// Returns the role of a request or an indication in a request-response exchange.
+    fn correlate(&self, observation: ErasedObservation) -> Option<Correlation>;
 
     /// Returns whether two slots hold the same timer name.
     fn is_same_timer(&self, first_slot: u32, second_slot: u32) -> bool;

@@ -23,6 +23,7 @@ use kernel::random::{DrawKey, Purpose};
 use kernel::time::SimTime;
 
 use super::activity::{Activity, CurrentActivity};
+use super::closed_loop::ClosedLoops;
 use super::cluster::{Cluster, ErasedEvent, ErasedObservation, HandlerContext, ValueRef};
 use super::event_log::{EventKind, EventLog};
 use super::expiries::ScriptedTimers;
@@ -55,6 +56,7 @@ pub struct Engine<'s, C: ?Sized> {
     /// The scripted times at which timers may fire, or `None` if timers fire at their deadlines.
     pub(super) expiries: Option<Rc<ScriptedTimers>>,
     pub(super) workload: Workload,
+    pub(super) closed_loops: ClosedLoops,
     pub(super) faults: Faults,
     pub(super) event_log: EventLog<'s>,
     pub(super) step: HandlerContext,
@@ -100,6 +102,7 @@ impl<'s, C> Engine<'s, C> {
             timers: Timers::default(),
             expiries: setup.expiries.map(Rc::new),
             workload: Workload::new(setup.seed),
+            closed_loops: ClosedLoops::default(),
             event_log: EventLog::new(base, setup.fault_count),
             faults: Faults::new(setup.faults, setup.fault_count, net.model().gst()),
             net,
@@ -239,6 +242,7 @@ impl AnyEngine<'_> {
     /// Schedules the first request of a job at each of its nodes. Each node gets a separate queue entry, so that the
     /// limits are checked between requests.
     pub(super) fn start_job(&mut self, slot: u32) {
+        self.start_clients(slot);
         let start_time = self.start_time().max(self.scheduler.now());
         for (node, at) in self.workload.start(slot, start_time.as_nanos()) {
             if self.is_local(node) {
@@ -252,11 +256,19 @@ impl AnyEngine<'_> {
         if self.is_workload_stopped() {
             return;
         }
-        let (n, next_at) = self.workload.advance(slot, node, at.as_nanos());
-        if let Some(at) = next_at {
-            self.scheduler
-                .push(SimTime::from_nanos(at), node, ScheduledEvent::Job(slot));
-        }
+        let n = match self.closed_loops.on_due(node, slot) {
+            // Each process of a real cluster counts only its own requests.
+            Some(n) if self.real_time.is_some() => self.workload.request_number(slot, node, n),
+            Some(n) => n,
+            None => {
+                let (n, next_at) = self.workload.advance(slot, node, at.as_nanos());
+                if let Some(at) = next_at {
+                    self.scheduler
+                        .push(SimTime::from_nanos(at), node, ScheduledEvent::Job(slot));
+                }
+                self.workload.request_number(slot, node, n)
+            }
+        };
         if self.is_busy_or_slow(node) {
             self.enqueue_or_process(node, PendingInput::Job(slot, n));
         } else {
@@ -264,10 +276,15 @@ impl AnyEngine<'_> {
         }
     }
 
-    /// Issues the `n`-th request (counting from 0) of a job to a node.
-    pub(super) fn issue_job_request(&mut self, node: NodeId, job: u32, n: u64) {
-        let repetition = self.workload.request_number(job, node, n);
-        let (slot, hash) = self.cluster.create_request(job, repetition);
+    /// Issues a repetition (counting from 0) of a job to a node.
+    pub(super) fn issue_job_request(&mut self, node: NodeId, job: u32, repetition: u64) {
+        if !self.closed_loops.is_empty() {
+            self.closed_loops
+                .on_request(node, job, self.scheduler.now());
+        }
+        let (slot, hash) = self
+            .cluster
+            .create_request(job, repetition, self.workload.seed);
         let event = self.event_log.last_event() + 1;
         if let Some(recorder) = self.event_log.recorder() {
             recorder.record_origin(event, RequestOrigin { job, repetition });
@@ -378,6 +395,9 @@ impl AnyEngine<'_> {
                 .observe(Moment { at, event }, ErasedObservation::Healed);
         }
         self.cluster.observe(moment, observation);
+        if !self.closed_loops.is_empty() {
+            self.update_clients(observation);
+        }
         self.activity.set(Activity::Engine);
     }
 

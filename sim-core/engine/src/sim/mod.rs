@@ -61,6 +61,7 @@
 
 mod activity;
 mod checkers;
+mod closed_loop;
 mod cluster;
 mod engine;
 mod event_log;

@@ -2,6 +2,7 @@
 
 use std::rc::Rc;
 
+use super::closed_loop::ClosedLoops;
 use super::engine::{AnyEngine, environment};
 use super::faults::Faults;
 use super::idle::IdlePeriod;
@@ -38,6 +39,7 @@ impl AnyEngine<'_> {
         self.interleaving = setup.interleaving.clone().map(InterleavingState::new);
         self.step_inputs = None;
         self.workload.reset(setup.seed);
+        self.closed_loops = ClosedLoops::default();
         self.event_log.reset(setup.fault_count);
         self.step.env = environment(&setup, setup.seed);
         self.step.effects.clear();

@@ -129,6 +129,15 @@ pub enum Interarrival {
         /// ID of the random stream, which makes this job's draws independent of other jobs.
         stream: u64,
     },
+    /// A closed loop, which needs [`Sim::use_port_spec`](super::Sim::use_port_spec). A think time precedes each request.
+    ClosedLoop {
+        /// Number of clients, which are divided evenly among the nodes. Each has at most one outstanding request.
+        clients: u32,
+        /// Distribution of the think times.
+        think: Sampler,
+        /// ID of the random stream.
+        stream: u64,
+    },
 }
 
 impl Repeat {
@@ -147,6 +156,7 @@ impl Repeat {
     pub(super) fn has_nonzero_interval(&self) -> bool {
         match &self.interarrival {
             Interarrival::Period(period) => *period > SimDuration::ZERO,
+            Interarrival::ClosedLoop { .. } => true,
             Interarrival::Random { distribution, .. } => distribution.max() > SimDuration::ZERO,
         }
     }

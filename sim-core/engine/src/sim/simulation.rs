@@ -5,6 +5,7 @@ use std::rc::Rc;
 
 use kernel::id::NodeId;
 use kernel::port::Req;
+use kernel::port_spec::PortSpec;
 use kernel::property::Property;
 use kernel::protocol::Node;
 use kernel::time::SimDuration;
@@ -63,6 +64,15 @@ impl<'p, P: Node> Sim<'p, P> {
         };
         sim.schedule_faults();
         sim
+    }
+
+    /// Applies [`PortSpec::randomize`] and [`PortSpec::CORRELATE`] to the workload.
+    pub fn use_port_spec(&mut self)
+    where
+        P::Offers: PortSpec,
+    {
+        self.engine.cluster.randomize = P::Offers::randomize;
+        self.engine.cluster.correlate = P::Offers::CORRELATE;
     }
 
     /// Schedules a single request to `node`.

@@ -10,6 +10,7 @@ use kernel::env::{ChoiceSource, Env};
 use kernel::id::NodeId;
 use kernel::invariant::{Invariant, NodeLayer};
 use kernel::port::{Arrival, Ind, Req, Transmit};
+use kernel::port_spec::{Correlate, Correlation};
 use kernel::property::{Measurement, Moment, Observation, Property, RunEnd};
 use kernel::protocol::StateSummary;
 use kernel::protocol::{Effect, Emit, Event, Node, Protocol};
@@ -38,6 +39,8 @@ pub(super) struct TypedCluster<'p, P: Node> {
     processes: Vec<Process<P>>,
     values: Values<P>,
     jobs: Vec<JobRequest<Req<P::Offers>>>,
+    pub(super) randomize: fn(&mut Req<P::Offers>, u64),
+    pub(super) correlate: Option<Correlate<P::Offers>>,
     checkers: Checkers<P::Offers>,
     /// The node that is handling an event, if there are invariants over state transitions.
     stepping_node: Option<NodeId>,
@@ -103,6 +106,8 @@ impl<'p, P: Node> TypedCluster<'p, P> {
             factory,
             values: Values::new(),
             jobs: Vec::new(),
+            randomize: |_, _| (),
+            correlate: None,
             checkers: Checkers::new(),
             stepping_node: None,
             saved: Vec::new(),
@@ -373,15 +378,28 @@ impl<P: Node> Cluster for TypedCluster<'_, P> {
         Some((self.values.requests.insert(request), hash))
     }
 
-    fn create_request(&mut self, job: u32, n: u64) -> (u32, u64) {
+    fn correlate(&self, observation: ErasedObservation) -> Option<Correlation> {
+        self.correlate?(&match observation {
+            ErasedObservation::Requested(node, slot) => {
+                Observation::Requested(node, self.values.requests.get(slot))
+            }
+            ErasedObservation::Indicated(node, slot) => {
+                Observation::Indicated(node, self.values.indications.get(slot))
+            }
+            _ => return None,
+        })
+    }
+
+    fn create_request(&mut self, job: u32, n: u64, seed: u64) -> (u32, u64) {
         let JobRequest {
             request,
             nth_request,
         } = &self.jobs[job as usize];
-        let request = match n {
+        let mut request = match n {
             0 => request.clone(),
             n => nth_request(request, n),
         };
+        (self.randomize)(&mut request, seed);
         let hash = digest(&request).hash;
         (self.values.requests.insert(request), hash)
     }

@@ -24,6 +24,7 @@ pub(super) struct JobSchedule {
 #[derive(Clone, Debug)]
 pub(super) struct Workload {
     jobs: Vec<JobSchedule>,
+    pub(super) seed: u64,
     key: DrawKey,
     /// Number of requests issued or skipped so far, by job and node. Stored only for random or ramped intervals.
     request_counts: BTreeMap<(u32, NodeId), u64>,
@@ -34,6 +35,7 @@ impl Workload {
     pub(super) fn new(seed: u64) -> Workload {
         Workload {
             jobs: Vec::new(),
+            seed,
             key: DrawKey::new(seed, Purpose::Workload),
             request_counts: BTreeMap::new(),
         }
@@ -48,6 +50,7 @@ impl Workload {
     /// Resets the jobs for a run with another seed.
     pub(super) fn reset(&mut self, seed: u64) {
         self.key = DrawKey::new(seed, Purpose::Workload);
+        self.seed = seed;
         self.request_counts.clear();
     }
 
@@ -73,6 +76,36 @@ impl Workload {
         first_arrivals
     }
 
+    /// Returns the number of clients at each node of a closed-loop job.
+    pub(super) fn clients(&self, job_index: u32) -> Vec<(NodeId, u32)> {
+        let JobSchedule { repeat, nodes, .. } = &self.jobs[job_index as usize];
+        let Some(Interarrival::ClosedLoop { clients, .. }) =
+            repeat.as_ref().map(|it| &it.interarrival)
+        else {
+            return Vec::new();
+        };
+        let count = u32::try_from(nodes.len()).unwrap_or(u32::MAX);
+        nodes
+            .iter()
+            .zip(0..*clients)
+            .map(|(node, index)| (*node, (clients - index).div_ceil(count)))
+            .collect()
+    }
+
+    /// Returns the time of request `n` to a node, whose client is ready at `now`. Returns `None` if the job ends before.
+    pub(super) fn after_think_time(
+        &self,
+        job_index: u32,
+        node: NodeId,
+        n: u64,
+        now: u64,
+    ) -> Option<u64> {
+        let job = &self.jobs[job_index as usize];
+        let repeat = job.repeat.as_ref()?;
+        Some(self.next_arrival(job, repeat, node, n, now.max(job.at.as_nanos())))
+            .filter(|at| repeat.includes(n, *at))
+    }
+
     /// Returns the number of stored request counters.
     pub(super) fn counter_count(&self) -> usize {
         self.request_counts.len()
@@ -96,6 +129,7 @@ impl Workload {
                 (missed, begin.saturating_add(elapsed.as_nanos()))
             }
             Interarrival::Period(_) => (0, begin),
+            Interarrival::ClosedLoop { .. } => return None,
             Interarrival::Random { .. } => (0, self.next_arrival(job, repeat, node, 0, begin)),
         };
         while at < start_time && repeat.includes(n, at) {
@@ -119,6 +153,11 @@ impl Workload {
             Interarrival::Random {
                 distribution,
                 stream,
+            }
+            | Interarrival::ClosedLoop {
+                think: distribution,
+                stream,
+                ..
             } => self.sample_interval(distribution, *stream, node, n),
         };
         let begin = job.at.as_nanos();

@@ -30,6 +30,8 @@ pub struct ProtocolInfo {
     /// The names of the marks that can explain a violation, such as an expired timeout or a
     /// truncated log.
     pub warning_marks: &'static [&'static str],
+    /// The names of the marks at which the model differs from real systems. The report of a run describes those that occurred.
+    pub limit_marks: &'static [&'static str],
     /// Pairs of a warning mark and the setting that controls it. If the mark occurs in a minimized scenario, the scenario
     /// shows the setting even if it has its default value.
     pub warning_settings: &'static [(&'static str, &'static str)],
@@ -58,6 +60,7 @@ impl ProtocolInfo {
             fault_free_only: &[],
             not_guaranteed: &[],
             warning_marks: &[],
+            limit_marks: &[],
             warning_settings: &[],
             gauges: &[],
             template: Template::DEFAULT,

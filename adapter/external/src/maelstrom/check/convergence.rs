@@ -34,7 +34,7 @@ fn contains(read: &Call, message: i64) -> bool {
 }
 
 /// Returns whether `read` started after the deadline of `update`. A restarted node gets a new deadline.
-fn is_due(read: &Call, update: &Call, end: &RunEnd) -> bool {
+pub fn is_due(read: &Call, update: &Call, end: &RunEnd) -> bool {
     read.invoked.at
         > end
             .deadline(update.end().at)
@@ -69,6 +69,13 @@ pub fn no_creation(history: &History, _: &RunEnd) -> Result<CheckResult, Violati
 }
 
 pub fn convergence(history: &History, end: &RunEnd) -> Result<CheckResult, Violation> {
+    if history
+        .calls
+        .iter()
+        .any(|call| matches!(call.operation, Operation::Send(..)))
+    {
+        return super::kafka::convergence(history, end);
+    }
     let is_counter = history
         .calls
         .iter()
@@ -204,10 +211,22 @@ fn check_counter(
     }
 }
 
-/// Returns, for each acknowledged broadcast, the time until the start of the last read that missed it.
-pub fn stable_latencies(history: &History) -> Histogram {
-    let mut latencies = Histogram::new();
+/// Returns, for each acknowledged broadcast, the time until the start of the last read that missed it. Also returns the
+/// number of broadcasts that the last read of some node missed, which have no latency.
+pub fn stable_latencies(history: &History) -> (Histogram, u64) {
+    let (mut latencies, mut lost) = (Histogram::new(), 0);
+    let last_reads: BTreeMap<_, _> = reads(history)
+        .filter(|it| history.live_servers.contains(&it.node))
+        .map(|it| (it.node, it))
+        .collect();
     for (update, message) in broadcasts(history) {
+        if last_reads
+            .values()
+            .any(|read| read.invoked.event > update.end().event && !contains(read, message))
+        {
+            lost += 1;
+            continue;
+        }
         let stale = reads(history).filter(|read| !contains(read, message));
         let last = stale
             .map(|read| read.invoked)
@@ -215,5 +234,5 @@ pub fn stable_latencies(history: &History) -> Histogram {
             .max_by_key(|moment| moment.event);
         latencies.add(update.end().at, last.unwrap_or(update.end()));
     }
-    latencies
+    (latencies, lost)
 }

@@ -4,7 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::{self, Display};
 
 use kernel::id::NodeId;
-use kernel::property::{Moment, Observation, Violation};
+use kernel::property::{CheckResult, Moment, Observation, Violation};
+use kernel::summary::pluralize;
 use kernel::time::SimTime;
 
 use crate::maelstrom::outcome::{KEY_DOES_NOT_EXIST, PRECONDITION_FAILED};
@@ -15,6 +16,8 @@ use crate::maelstrom::{MaelstromPort, Operation, Outcome, Reply};
 pub struct Call {
     pub node: NodeId,
     pub operation: Operation,
+    /// Whether the operation is a `FinalRead`, which is replaced with the actual read when it completes.
+    pub is_final: bool,
     pub invoked: Moment,
     /// The time at which the node's incarnation started.
     pub node_started: SimTime,
@@ -73,12 +76,7 @@ impl Call {
 
 impl Display for Call {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        // Arguments are written as in `Put(1, 2)`, because the words of a message identify the kind of the failure.
-        let mut text = self.operation.to_string();
-        for name in ["keys: ", "key: ", "msg: ", "value: ", "from: ", "to: "] {
-            text = text.replace(name, "");
-        }
-        write!(f, "{text} at node {}", self.node.0)
+        write!(f, "{} at node {}", self.operation, self.node.0)
     }
 }
 
@@ -108,7 +106,14 @@ impl History {
                 self.invoke(moment, node, request.operation.clone())
             }
             Observation::Indicated(node, completion) => {
-                self.complete(moment, node, completion.index, completion.outcome.clone())
+                self.complete(moment, node, completion.index, completion.outcome.clone());
+                if let Some((read, index)) = completion
+                    .final_read
+                    .as_ref()
+                    .zip(self.completion_order.last())
+                {
+                    self.calls[*index].operation = read.clone();
+                }
             }
             Observation::Crashed(node)
             | Observation::Omitted(node)
@@ -128,6 +133,7 @@ impl History {
         indices.push(self.calls.len());
         self.calls.push(Call {
             node,
+            is_final: operation == Operation::FinalRead,
             operation,
             invoked,
             node_started: *node_started,
@@ -144,6 +150,41 @@ impl History {
             self.calls[*index].completion = Some((moment, outcome));
             self.completion_order.push(*index);
         }
+    }
+
+    /// Returns the result of a check of `count` operations that found no anomaly. It states how many keys could have lost a write unnoticed.
+    pub fn held(&self, count: u64, noun: &str) -> CheckResult {
+        let mut unread = BTreeMap::new();
+        for call in self.completed().filter(|it| it.reply().is_some()) {
+            let accesses = match &call.operation {
+                Operation::Txn(steps) => steps
+                    .iter()
+                    .map(|it| (it.key, it.write.is_some()))
+                    .collect(),
+                Operation::Put(key, _) | Operation::Cas(key, ..) => vec![(*key, true)],
+                Operation::Get(key) => vec![(*key, false)],
+                _ => Vec::new(),
+            };
+            for (key, is_write) in accesses {
+                if is_write {
+                    unread.insert(key, call.end().event);
+                } else if unread.get(&key) < Some(&call.invoked.event) {
+                    unread.remove(&key);
+                }
+            }
+        }
+        match CheckResult::held(count, noun) {
+            CheckResult::Held(text) if !unread.is_empty() => CheckResult::Held(format!(
+                "{text}; a lost write may go undetected on {} without a final read",
+                pluralize(unread.len() as u64, "key")
+            )),
+            result => result,
+        }
+    }
+
+    /// Like [`History::completed`], without the final reads.
+    pub fn workload(&self) -> impl Iterator<Item = &Call> {
+        self.completed().filter(|it| !it.is_final)
     }
 
     /// Returns the completed operations, in the order of their completions.

@@ -2,6 +2,7 @@
 
 mod convergence;
 mod history;
+mod jepsen;
 mod kafka;
 mod linearizability;
 #[cfg(test)]
@@ -11,6 +12,7 @@ mod transactions;
 use std::collections::BTreeMap;
 use std::hash::{Hash, Hasher};
 
+use base::transactions::Isolation;
 use kernel::canonical::digest;
 use kernel::histogram::Histogram;
 use kernel::port_spec::{MetricSpec, PropertySpec};
@@ -19,9 +21,9 @@ use kernel::property::{
     RunEnd, Violation, Windowing,
 };
 
-use super::{MaelstromPort, Outcome, Reply};
-use history::{Call, History};
-use transactions::Isolation;
+use super::{MaelstromPort, Operation, Outcome, Reply};
+use history::Call;
+pub use history::History;
 
 /// A run is inconclusive if at least this many operations of one kind completed, and none succeeded.
 const UNSERVED_MIN: u64 = 5;
@@ -145,21 +147,24 @@ fn checks() -> Vec<(PropertyInfo, Check)> {
                 "Each transaction appears to take effect at one instant between its request and its response.",
             )
             .cross_node(),
-            linearizability::transactions,
+            |history, _| transactions::check(history, Isolation::StrictSerializable),
         ),
-(PropertyInfo::new("convergence", PropertyKind::Liveness, "Every read after the deadline reflects each acknowledged broadcast or addition.").cross_node(), convergence::convergence)]
+        (PropertyInfo::new("convergence", PropertyKind::Liveness, "Every read after the deadline reflects each acknowledged broadcast, addition or message of a log.").cross_node(), convergence::convergence),]
 }
 
 pub const METRICS: MetricSpec<MaelstromPort> = MetricSpec {
     metrics: &[
-        Metric::number("operations", "operations that clients started"),
+        Metric::number(
+            "operations",
+            "operations that clients started, including final reads",
+        ),
         Metric::number(
             "messages_per_operation",
             "messages between nodes and services per operation",
         ),
         Metric::fraction(
             "ok_ratio",
-            "fraction of the completed operations that succeeded; a `Cas` that did not match counts as a success",
+            "fraction of the completed operations that succeeded, without final reads; a missing key or a `Cas` mismatch counts as a success",
         ),
         Metric::durations(
             "operation_latency",
@@ -236,6 +241,9 @@ fn valid_responses(history: &History, end: &RunEnd) -> Result<CheckResult, Viola
                 crate::program::quote(reason)
             )));
         }
+        if call.is_final {
+            continue;
+        }
         let (start, finish) = (call.invoked.at, call.end().at);
         let is_undisturbed = end.disruptions.longest_wait(start, finish) == finish.since(start);
         let (successes, completions) = counts.entry(digest(&call.operation).kind).or_default();
@@ -256,13 +264,13 @@ fn valid_responses(history: &History, end: &RunEnd) -> Result<CheckResult, Viola
 }
 
 fn total_availability(history: &History, _: &RunEnd) -> Result<CheckResult, Violation> {
-    match history.completed().find(|call| !is_served(call)) {
+    match history.workload().find(|call| !is_served(call)) {
         Some(call) => Err(call.violation(format_args!(
             "ended with {}",
             call.outcome().unwrap_or(&Outcome::TimedOut)
         ))),
         None => Ok(CheckResult::held(
-            history.completed().count() as u64,
+            history.workload().count() as u64,
             "operation",
         )),
     }
@@ -270,7 +278,7 @@ fn total_availability(history: &History, _: &RunEnd) -> Result<CheckResult, Viol
 
 fn unique_ids(history: &History, _: &RunEnd) -> Result<CheckResult, Violation> {
     let mut generated = BTreeMap::new();
-    for call in history.completed() {
+    for call in history.workload() {
         if let Some(Reply::Id(id)) = call.reply()
             && let Some(earlier) = generated.insert(id, call)
         {
@@ -286,27 +294,36 @@ fn unique_ids(history: &History, _: &RunEnd) -> Result<CheckResult, Violation> {
 
 fn measure(history: &History, end: &RunEnd) -> Result<CheckResult, Violation> {
     let mut latencies = Histogram::new();
-    for call in history.completed().filter(|call| is_served(call)) {
+    for call in history.workload().filter(|call| is_served(call)) {
         latencies.add(call.invoked.at, call.end());
     }
+    let (stable, lost) = convergence::stable_latencies(history);
     let mut measurements = vec![
-        Measurement::count("operations", history.calls.len() as u64),
+        Measurement::count(
+            "operations",
+            history
+                .calls
+                .iter()
+                .filter(|it| it.operation != Operation::FinalRead)
+                .count() as u64,
+        ),
         Measurement::durations("operation_latency", &latencies),
-        Measurement::durations("stable_latency", &convergence::stable_latencies(history)),
+        Measurement::durations("stable_latency", &stable),
     ];
     measurements.extend(Measurement::ratio(
         "ok_ratio",
         latencies.count(),
-        history.completed().count() as u64,
+        history.workload().count() as u64,
     ));
     measurements.extend(Measurement::failed(
         "operation_latency",
-        history.completed().count() as u64 - latencies.count(),
+        history.workload().count() as u64 - latencies.count(),
     ));
+    measurements.extend(Measurement::failed("stable_latency", lost));
     let pending = history
         .calls
         .iter()
-        .filter(|it| it.completion.is_none())
+        .filter(|it| it.completion.is_none() && !it.is_final)
         .map(|it| it.invoked.at);
     measurements.extend(
         ["operation_latency", "ok_ratio"]

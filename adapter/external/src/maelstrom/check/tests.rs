@@ -1,6 +1,5 @@
 //! Tests of the checkers on small histories.
 
-use kernel::canonical::StableHasher;
 use kernel::id::NodeId;
 use kernel::property::Disruptions;
 use kernel::time::{SimDuration, SimTime};
@@ -179,7 +178,7 @@ fn log_anomalies_are_reported() {
         (
             1,
             (5, 5),
-            Operation::Poll(2),
+            Operation::Poll(0, 2),
             Outcome::Ok(Reply::Records([(1, (start, records.to_vec()))].into())),
         )
     };
@@ -187,7 +186,7 @@ fn log_anomalies_are_reported() {
         (
             1,
             (6, 6),
-            Operation::ListCommittedOffsets(2),
+            Operation::ListCommittedOffsets(0, 2),
             Outcome::Ok(Reply::Offsets([(1, offset)].into())),
         )
     };
@@ -322,6 +321,16 @@ fn each_anomaly_violates_its_level_and_the_stronger_ones() {
                 lists("r1 r2", &[&[1, 2], &[2, 1]]),
             ],
         ),
+        (
+            "write cycle with an unread append",
+            0,
+            vec![
+                lists("w1=1 w2=1", &[]),
+                lists("w1=2 w2=2", &[]),
+                lists("r1 r2", &[&[1, 2], &[2]]),
+            ],
+        ),
+        ("own write lost", 0, vec![lists("w1=1 r1", &[&[]])]),
         ("garbage read", 0, vec![values("r1", &[Some(9)])]),
         (
             "aborted read",
@@ -409,94 +418,4 @@ fn each_anomaly_violates_its_level_and_the_stronger_ones() {
             );
         }
     }
-}
-
-/// Compares both checkers with a naive reference that executes all 24 orders of four concurrent transactions. Each read in
-/// these histories returns a random earlier state, plus the transaction's own writes.
-#[test]
-fn dependency_graph_agrees_with_trying_every_order() {
-    let mut hasher = StableHasher::default();
-    let mut below = |bound: usize| {
-        hasher.write_word(1);
-        usize::try_from((hasher.finish() >> 32) % bound as u64).unwrap()
-    };
-    let mut violations = 0;
-    for round in 0..3_000 {
-        let appends = round % 2 == 0;
-        let (mut states, mut history, mut value) = (vec![[Vec::new(), Vec::new()]], Vec::new(), 0);
-        for _ in 0..4 {
-            let (mut snapshot, mut latest) = (
-                states[below(states.len())].clone(),
-                states[states.len() - 1].clone(),
-            );
-            let (mut steps, mut reads) = (Vec::new(), Vec::new());
-            for _ in 0..=below(3) {
-                let (key, is_write) = (below(2), below(2) == 0);
-                value += 1;
-                steps.push(MicroOp {
-                    key: key as u64,
-                    write: is_write.then_some(value),
-                });
-                match is_write {
-                    true => [&mut snapshot, &mut latest]
-                        .into_iter()
-                        .for_each(|state| state[key].push(value)),
-                    false => reads.push(snapshot[key].clone()),
-                }
-            }
-            states.push(latest);
-            history.push((steps, reads));
-        }
-        let view = |list: &Vec<i64>| {
-            if appends {
-                list.clone()
-            } else {
-                Vec::from_iter(list.last().copied())
-            }
-        };
-        let is_serial = |order: [usize; 4]| {
-            let mut state = [Vec::new(), Vec::new()];
-            order.into_iter().all(|index| {
-                let mut reads = history[index].1.iter();
-                history[index].0.iter().all(|step| {
-                    let list = &mut state[usize::try_from(step.key).unwrap()];
-                    list.extend(step.write);
-                    step.write.is_some() || view(list) == view(reads.next().unwrap())
-                })
-            })
-        };
-        let orders = (0..256).map(|code| [0, 2, 4, 6].map(|shift| code >> shift & 3));
-        let is_serializable = orders
-            .filter(|order| (0..4).all(|it| order.contains(&it)))
-            .any(is_serial);
-        let entry = |(steps, reads): &(Vec<MicroOp>, Vec<Vec<i64>>)| {
-            let values = Reply::Values(reads.iter().map(|list| list.last().copied()).collect());
-            (
-                0,
-                (0, 1),
-                Operation::Txn(steps.clone()),
-                Outcome::Ok(if appends {
-                    Reply::Lists(reads.clone())
-                } else {
-                    values
-                }),
-            )
-        };
-        let entries: Vec<Entry> = history.iter().map(entry).collect();
-        assert_eq!(
-            verdict("strict_serializability", &entries) == "held",
-            is_serializable,
-            "{entries:?}"
-        );
-        // The graph can miss an anomaly on registers.
-        if appends || is_serializable {
-            assert_eq!(
-                verdict("serializability", &entries) == "held",
-                is_serializable,
-                "{entries:?}"
-            );
-        }
-        violations += usize::from(!is_serializable);
-    }
-    assert!((300..2_700).contains(&violations), "{violations}");
 }

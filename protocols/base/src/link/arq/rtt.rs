@@ -56,6 +56,11 @@ impl RttEstimator {
         });
     }
 
+    /// Returns the smoothed RTT, or the initial RTO without a sample.
+    pub(in crate::link) fn srtt(&self) -> SimDuration {
+        SimDuration::from_nanos(self.0.map_or(INITIAL_RTO_NS, |it| it.srtt_ns))
+    }
+
     /// Returns whether the estimate is based on at least one sample.
     pub(in crate::link) const fn has_sample(&self) -> bool {
         self.0.is_some()

@@ -15,6 +15,12 @@ const TLS_FLIGHT: u16 = 512;
 /// The maximum number of retransmissions of a SYN-ACK or a FIN.
 const MAX_CONTROL_RETRIES: u32 = 5;
 
+/// The times after which Linux gives up a handshake (`tcp_syn_retries` = 6) and unacknowledged data (`tcp_retries2` = 15).
+const CONNECT_TIMEOUT: SimDuration = SimDuration::from_secs(127);
+const DATA_TIMEOUT: SimDuration = SimDuration::from_millis(924_600);
+/// The time that is added to two round trips before a tail loss probe.
+const PROBE_MARGIN: SimDuration = SimDuration::from_millis(2);
+
 /// The result of an event. An error ends the connection.
 pub(super) type Status = Result<(), CloseReason>;
 
@@ -67,6 +73,9 @@ pub(super) struct Connection<M> {
     outgoing: SendBuffer<M>,
     incoming: ReceiveBuffer<M>,
     timer: RetransmissionTimer,
+    /// The time of the next tail loss probe.
+    probe_deadline: Option<LocalTime>,
+    was_window_limited: bool,
     ack_deadline: Option<LocalTime>,
     idle_deadline: Option<LocalTime>,
     /// The number of `Flush` requests that await their `Writable`.
@@ -115,6 +124,8 @@ impl<M: Payload> Connection<M> {
             outgoing: SendBuffer::new(),
             incoming: ReceiveBuffer::new(cx.settings.window),
             timer: RetransmissionTimer::default(),
+            probe_deadline: None,
+            was_window_limited: false,
             ack_deadline: None,
             idle_deadline: None,
             pending_flushes: 0,
@@ -134,14 +145,31 @@ impl<M: Payload> Connection<M> {
 
     /// Returns the earliest time at which [`Connection::on_wakeup`] has work to do.
     pub(super) fn deadline(&self, settings: &TcpSettings) -> Option<LocalTime> {
-        let expiry = self.timer.expiry(settings.user_timeout);
         let deadlines = [
             self.timer.deadline,
-            expiry,
+            self.expiry(settings),
+            self.probe_deadline,
+            self.outgoing.scoreboard.deadline,
             self.ack_deadline,
             self.idle_deadline,
         ];
         deadlines.into_iter().flatten().min()
+    }
+
+    fn expiry(&self, settings: &TcpSettings) -> Option<LocalTime> {
+        let default = if self.state == State::SynSent {
+            CONNECT_TIMEOUT
+        } else {
+            DATA_TIMEOUT
+        };
+        self.timer.expiry(settings.user_timeout.unwrap_or(default))
+    }
+
+    fn schedule_probe(&mut self, now: LocalTime) {
+        self.probe_deadline = self.outgoing.can_probe().then(|| {
+            now.after(self.timer.rtt.srtt().saturating_mul(2))
+                .after(PROBE_MARGIN)
+        });
     }
 
     /// Handles a `Write`. Data for a peer that has closed the connection is discarded.
@@ -221,9 +249,9 @@ impl<M: Payload> Connection<M> {
         if self.state == State::FinSent {
             return;
         }
-        let outcome = self.outgoing.on_ack(header);
-        if let Some(sent_at) = outcome.sent_at {
-            self.timer.rtt.add_sample(cx.now.since(sent_at));
+        let outcome = self.outgoing.on_ack(header, cx.now);
+        if let Some(rtt) = outcome.rtt {
+            self.timer.rtt.add_sample(rtt);
             self.timer.backoffs = 0;
         }
         match (outcome.is_progress, self.outgoing.has_in_flight()) {
@@ -237,8 +265,8 @@ impl<M: Payload> Connection<M> {
             (false, false) => self.timer.waiting_since = None,
             (false, true) => (),
         }
-        if outcome.is_loss {
-            self.retransmit_data(cx);
+        if outcome.is_progress {
+            self.schedule_probe(cx.now);
         }
     }
 
@@ -292,7 +320,7 @@ impl<M: Payload> Connection<M> {
     /// Handles the timeouts that are due, except for the delayed ack.
     pub(super) fn on_wakeup(&mut self, cx: &mut Context<'_, M>) -> Status {
         self.wakeup = None;
-        if cx.is_due(self.timer.expiry(cx.settings.user_timeout)) {
+        if cx.is_due(self.expiry(&cx.settings)) {
             self.abort(cx);
             return Err(match self.is_client() && self.state != State::Open {
                 true => CloseReason::ConnectTimeout,
@@ -301,6 +329,9 @@ impl<M: Payload> Connection<M> {
         }
         if cx.is_due(self.timer.deadline) {
             self.on_retransmission_timeout(cx)?;
+        }
+        if self.probe_deadline.take_if(|it| *it <= cx.now).is_some() && self.outgoing.can_probe() {
+            self.outgoing.scoreboard.on_probe();
         }
         if cx.is_due(self.idle_deadline) {
             self.restart_idle_timeout(cx);
@@ -324,7 +355,7 @@ impl<M: Payload> Connection<M> {
             cx.fx.mark("tcp_retransmitted");
             self.send_control(cx);
         } else if self.outgoing.has_in_flight() {
-            self.retransmit_data(cx);
+            self.outgoing.on_timeout();
         } else if let Some(header) = self.header() {
             cx.send(self.peer, Control::WindowProbe(header));
         }
@@ -333,6 +364,7 @@ impl<M: Payload> Connection<M> {
 
     /// Delivers and sends everything that the current state allows. Runs after every event of this connection.
     pub(super) fn advance(&mut self, cx: &mut Context<'_, M>) -> Status {
+        self.retransmit_data(cx);
         if self.state == State::Securing {
             self.advance_tls(cx);
         }
@@ -390,6 +422,12 @@ impl<M: Payload> Connection<M> {
     /// Sends new segments. Starts probing if the peer's window blocks the data and no ack is expected.
     fn send_data(&mut self, cx: &mut Context<'_, M>) {
         let mut was_idle = !self.outgoing.has_in_flight();
+        if was_idle && self.outgoing.len() > 0 {
+            let idle = cx.now.since(self.outgoing.last_sent);
+            self.outgoing
+                .reno
+                .on_idle(idle.as_nanos() / self.timer.rto().as_nanos());
+        }
         while let Some(segment) = self.outgoing.send_next(cx.settings.nodelay, cx.now) {
             if core::mem::take(&mut was_idle) {
                 let was_probing = self.timer.deadline.is_some();
@@ -399,7 +437,11 @@ impl<M: Payload> Connection<M> {
                 self.timer.start(cx.now);
             }
             self.restart_idle_timeout(cx);
+            self.schedule_probe(cx.now);
             self.transmit(segment, cx);
+        }
+        if self.outgoing.fills_window() && !core::mem::replace(&mut self.was_window_limited, true) {
+            cx.fx.mark("tcp_window_limited");
         }
         if self.outgoing.len() > 0 && self.timer.deadline.is_none() {
             cx.fx.mark("tcp_zero_window");
@@ -426,7 +468,14 @@ impl<M: Payload> Connection<M> {
     }
 
     fn retransmit_data(&mut self, cx: &mut Context<'_, M>) {
-        if let Some(segment) = self.outgoing.retransmit() {
+        if self.outgoing.detect_losses(self.timer.rtt.srtt(), cx.now) {
+            cx.fx.mark("tcp_congestion");
+        }
+        while let Some(segment) = self.outgoing.retransmit(cx.now) {
+            // A retransmission of the first segment gets a whole timeout, but does not extend the user timeout.
+            if self.outgoing.is_first(&segment) {
+                self.timer.deadline = Some(cx.now.after(self.timer.rto()));
+            }
             cx.fx.mark("tcp_retransmitted");
             self.transmit(segment, cx);
         }
@@ -453,6 +502,7 @@ impl<M: Payload> Connection<M> {
             seq: self.outgoing.next(),
             len: 0,
             ack,
+            sack: self.incoming.sack,
             window_end,
             padding: Padding::default(),
         })

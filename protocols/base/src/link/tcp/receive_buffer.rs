@@ -28,6 +28,8 @@ pub(super) struct ReceiveBuffer<M> {
     /// The complete messages, each with the value of `consumed` after its delivery.
     messages: VecDeque<(u64, M)>,
     out_of_order: BTreeMap<u64, DataSegment<M>>,
+    /// The offsets of the latest segments that arrived after a gap.
+    pub(super) sack: Option<[u64; 3]>,
     /// Whether the layer above is waiting for a message.
     is_reading: bool,
     /// The values in the latest header that was sent.
@@ -44,6 +46,7 @@ impl<M> ReceiveBuffer<M> {
             consumed: 0,
             messages: VecDeque::new(),
             out_of_order: BTreeMap::new(),
+            sack: None,
             is_reading: true,
             advertised_ack: 0,
             advertised_end: capacity,
@@ -67,6 +70,8 @@ impl<M> ReceiveBuffer<M> {
             return Position::Unacceptable;
         }
         if seq > self.next {
+            let [_, second, third] = self.sack.unwrap_or([seq; 3]);
+            self.sack = Some([second, third, seq]);
             self.out_of_order.insert(seq, segment);
             return Position::OutOfOrder;
         }
@@ -82,6 +87,7 @@ impl<M> ReceiveBuffer<M> {
                 self.append(segment);
             }
         }
+        self.sack.take_if(|_| self.out_of_order.is_empty());
         Position::FillsGap
     }
 

@@ -51,11 +51,12 @@ impl RetransmissionTimer {
     }
 
     /// Returns the time at which the connection fails unless the peer responds.
-    pub(super) fn expiry(&self, user_timeout: Option<SimDuration>) -> Option<LocalTime> {
-        Some(self.waiting_since?.after(user_timeout?))
+    pub(super) fn expiry(&self, user_timeout: SimDuration) -> Option<LocalTime> {
+        Some(self.waiting_since?.after(user_timeout))
     }
 
-    fn rto(&self) -> SimDuration {
+    /// Returns the current retransmission timeout.
+    pub(super) fn rto(&self) -> SimDuration {
         let rto = match self.rtt.has_sample() {
             true => self.rtt.rto().saturating_add(RTO_MARGIN),
             false => INITIAL_RTO,

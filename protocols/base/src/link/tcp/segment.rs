@@ -36,6 +36,8 @@ pub struct Header {
     pub len: u16,
     /// The offset of the first byte that the sender of this segment has not received.
     pub ack: u64,
+    /// The offsets of the latest segments that arrived after a gap, while that gap exists (selective acknowledgment).
+    pub sack: Option<[u64; 3]>,
     /// The offset at which the receive window ends.
     pub window_end: u64,
     /// The stream bytes that do not belong to a message.

@@ -1,4 +1,4 @@
-//! The sending half of a byte stream: segmentation, the peer's window, Nagle's algorithm and loss detection.
+//! The sending half of a byte stream: segmentation, the peer's window, Nagle's algorithm and loss recovery.
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
@@ -6,13 +6,12 @@ use alloc::vec::Vec;
 use kernel::prelude::*;
 use kernel::wire;
 
+use super::congestion::Reno;
+use super::scoreboard::Scoreboard;
 use super::segment::{Header, MSS};
 
 /// The size of the length prefix of a message, in bytes.
 const LENGTH_PREFIX: u64 = 4;
-/// The number of duplicate acks that triggers a fast retransmit.
-const DUPLICATE_ACK_THRESHOLD: u32 = 3;
-
 /// The part of a write that has not been sent.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct UnsentWrite<M> {
@@ -30,8 +29,6 @@ pub(super) struct SentSegment<M> {
     pub(super) padding: u16,
     pub(super) msg: Option<M>,
     pub(super) rest: Vec<M>,
-    /// The time of the only transmission, or `None` after a retransmission (Karn's algorithm).
-    sent_at: Option<LocalTime>,
 }
 
 /// The consequences of an acknowledgment.
@@ -39,10 +36,8 @@ pub(super) struct SentSegment<M> {
 pub(super) struct AckOutcome {
     /// Whether new data was acknowledged.
     pub(super) is_progress: bool,
-    /// The transmission time of the latest acknowledged segment, if it yields a valid RTT sample.
-    pub(super) sent_at: Option<LocalTime>,
-    /// Whether the first unacknowledged segment appears to be lost.
-    pub(super) is_loss: bool,
+    /// A sample of the round-trip time.
+    pub(super) rtt: Option<SimDuration>,
 }
 
 /// The bytes that were written but are not yet acknowledged.
@@ -59,14 +54,20 @@ pub(super) struct SendBuffer<M> {
     window_end: u64,
     /// The end of the latest segment that was not full.
     small_segment_end: u64,
-    /// The value of `next` at the latest loss. An ack below it is a partial ack.
+    /// The value of `next` at the latest loss. Recovery lasts until it is acknowledged.
     recover: u64,
-    duplicate_acks: u32,
+    pub(super) scoreboard: Scoreboard,
+    pub(super) reno: Reno,
+    /// The value of `next` when `cwnd` last delayed a segment. An unused window does not grow (RFC 2861).
+    limited_until: u64,
+    /// Whether the next retransmission may exceed `cwnd`.
+    is_urgent: bool,
+    pub(super) last_sent: LocalTime,
 }
 
 impl<M: Payload> SendBuffer<M> {
     /// Creates an empty buffer whose peer has not announced a window yet.
-    pub(super) const fn new() -> Self {
+    pub(super) fn new() -> Self {
         SendBuffer {
             unsent: VecDeque::new(),
             unsent_bytes: 0,
@@ -76,7 +77,11 @@ impl<M: Payload> SendBuffer<M> {
             window_end: 0,
             small_segment_end: 0,
             recover: 0,
-            duplicate_acks: 0,
+            scoreboard: Scoreboard::default(),
+            reno: Reno::INITIAL,
+            limited_until: 0,
+            is_urgent: false,
+            last_sent: LocalTime::default(),
         }
     }
 
@@ -125,7 +130,12 @@ impl<M: Payload> SendBuffer<M> {
     pub(super) fn send_next(&mut self, nodelay: bool, now: LocalTime) -> Option<SentSegment<M>> {
         let len = self.unsent_bytes.min(MSS);
         let is_delayed = !nodelay && len < MSS && self.small_segment_end > self.acked;
-        if len == 0 || is_delayed || self.next + len > self.window_end {
+        if len == 0
+            || is_delayed
+            || self.next + len > self.window_end
+            || self.scoreboard.next_lost().is_some()
+            || !self.fits_cwnd(len)
+        {
             return None;
         }
         let mut segment = self.start_segment(segment_len(len), now);
@@ -154,58 +164,95 @@ impl<M: Payload> SendBuffer<M> {
         Some(segment)
     }
 
-    /// Returns the first unacknowledged segment for retransmission, and starts loss recovery.
-    pub(super) fn retransmit(&mut self) -> Option<SentSegment<M>> {
-        let segment = self.in_flight.front_mut()?;
-        segment.sent_at = None;
-        if self.recover <= self.acked {
-            self.recover = self.next;
-        }
-        Some(segment.clone())
+    /// Returns whether all earlier segments are acknowledged.
+    pub(super) const fn is_first(&self, segment: &SentSegment<M>) -> bool {
+        segment.seq == self.acked
     }
 
-    /// Processes the acknowledgment and the window of a segment from the peer.
-    pub(super) fn on_ack(&mut self, header: &Header) -> AckOutcome {
-        let is_window_update = header.window_end > self.window_end;
+    fn fits_cwnd(&mut self, len: u64) -> bool {
+        let fits = self.scoreboard.pipe + len <= self.reno.cwnd;
+        if !fits {
+            self.limited_until = self.next;
+        }
+        fits
+    }
+
+    /// Returns whether the peer's window, and not its reader or the network, delays the data.
+    pub(super) const fn fills_window(&self) -> bool {
+        self.unsent_bytes > MSS
+            && self.next + MSS > self.window_end
+            && self.scoreboard.pipe > 2 * MSS
+    }
+
+    /// Returns whether a tail loss probe is useful. For a single segment, it would have to wait for a delayed ack.
+    pub(super) fn can_probe(&self) -> bool {
+        self.scoreboard.pipe >= 2 * MSS && self.acked >= self.recover
+    }
+
+    /// Returns the next lost segment, if the congestion window allows it.
+    pub(super) fn retransmit(&mut self, now: LocalTime) -> Option<SentSegment<M>> {
+        let index = self.scoreboard.next_lost()?;
+        let SentSegment { seq, len, .. } = self.in_flight[index];
+        (core::mem::take(&mut self.is_urgent) || self.fits_cwnd(len.into())).then(|| {
+            self.scoreboard.on_send(seq, len.into(), now);
+            self.in_flight[index].clone()
+        })
+    }
+
+    /// Processes the acknowledgments and the window of a segment from the peer.
+    pub(super) fn on_ack(&mut self, header: &Header, now: LocalTime) -> AckOutcome {
         self.open_window(header.window_end);
-        let mut outcome = AckOutcome::default();
-        let mut is_ambiguous = false;
+        let (delivered, rtt) =
+            self.scoreboard
+                .on_ack(header.ack, header.sack.as_slice().as_flattened(), now);
+        let before = self.acked;
         while let Some(segment) = self.in_flight.front()
             && self.acked + u64::from(segment.len) <= header.ack
         {
             self.acked += u64::from(segment.len);
-            is_ambiguous |= segment.sent_at.is_none();
-            outcome.sent_at = segment.sent_at.filter(|_| !is_ambiguous);
-            outcome.is_progress = true;
             self.in_flight.pop_front();
         }
-        let is_recovering = self.acked < self.recover;
-        if outcome.is_progress {
-            self.duplicate_acks = 0;
-            outcome.is_loss = is_recovering;
-        } else if header.len == 0
-            && header.ack == self.acked
-            && self.has_in_flight()
-            && !is_window_update
-            && !is_recovering
-        {
-            self.duplicate_acks += 1;
-            outcome.is_loss = self.duplicate_acks == DUPLICATE_ACK_THRESHOLD;
+        if before < self.limited_until && (before >= self.recover || self.reno.is_slow_start()) {
+            self.reno.on_ack(delivered);
         }
-        outcome
+        AckOutcome {
+            is_progress: self.acked > before,
+            rtt,
+        }
+    }
+
+    /// Starts fast recovery if a segment is lost. Returns whether the smaller window delays any data.
+    pub(super) fn detect_losses(&mut self, srtt: SimDuration, now: LocalTime) -> bool {
+        let is_recovering = self.acked < self.recover;
+        let starts = self.scoreboard.detect_losses(is_recovering, srtt, now) && !is_recovering;
+        if starts {
+            self.reno.on_loss();
+            (self.recover, self.is_urgent) = (self.next, true);
+        }
+        starts && self.unsent_bytes > 0
+    }
+
+    /// Returns to slow start after a retransmission timeout.
+    pub(super) fn on_timeout(&mut self) {
+        if self.acked >= self.recover {
+            self.reno.on_loss();
+        }
+        (self.reno.cwnd, self.recover) = (MSS, self.next);
+        self.scoreboard.on_timeout();
     }
 
     /// Assigns the next `len` offsets to an empty segment.
     fn start_segment(&mut self, len: u16, now: LocalTime) -> SentSegment<M> {
         let seq = self.next;
         self.next += u64::from(len);
+        self.last_sent = now;
+        self.scoreboard.on_send(seq, len.into(), now);
         SentSegment {
             seq,
             len,
             padding: 0,
             msg: None,
             rest: Vec::new(),
-            sent_at: Some(now),
         }
     }
 }

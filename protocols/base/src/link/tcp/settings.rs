@@ -71,7 +71,7 @@ pub struct TcpSettings {
     /// Time for which a client holds the port of a connection that it closed first (`TIME_WAIT`).
     #[setting(default = "60s")]
     pub time_wait: SimDuration,
-    /// Time after which an unacknowledged SYN or unacknowledged data fails the connection. Default: never.
+    /// Time after which an unacknowledged SYN or unacknowledged data fails the connection. Default: 127s and 924.6s, as in Linux.
     #[setting(positive)]
     pub user_timeout: Option<SimDuration>,
 }
@@ -91,7 +91,8 @@ impl TcpSettings {
         user_timeout: None,
     };
 
-    /// Returns whether no timeout or limit can end or starve a connection between two live nodes.
+    /// Returns whether no timeout or limit can end or starve a connection between two live nodes, except during an outage
+    /// of several minutes.
     #[must_use]
     pub const fn keeps_connections(&self) -> bool {
         self.idle_timeout.is_none() && self.user_timeout.is_none() && self.max_connections.is_none()

@@ -68,6 +68,7 @@ impl ProtocolSpec for InSyncSettings {
         source: "Wang et al. 2015; Apache Kafka",
         layers: &["Client, Broker or Controller"],
         fault_model: FaultModel::CrashRecovery,
+        limit_marks: &["member_replaced"],
         warning_marks: &[
             "poll_overdue",
             "offset_reset_to_latest",

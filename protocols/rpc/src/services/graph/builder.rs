@@ -13,7 +13,7 @@ use kernel::prelude::*;
 use kernel::settings::{Named, Span, SpannedText};
 use kernel::text::Text;
 
-use super::{Endpoint, Graph, ServiceInfo};
+use super::{Endpoint, Graph, NEEDS_MULTIPLEXING, ServiceInfo};
 use crate::LoadBalancing;
 use crate::caller::{OnTimeout, Policy};
 use crate::services::Operation;
@@ -45,6 +45,8 @@ pub(in crate::services) struct Builder<'r> {
     calls: BTreeMap<(usize, usize), Span>,
     /// The location of each program's handler.
     spans: Vec<Span>,
+    /// The caller, the endpoint and the location of each streaming call.
+    streams: Vec<(usize, usize, Span)>,
 }
 
 impl<'r> Builder<'r> {
@@ -63,6 +65,7 @@ impl<'r> Builder<'r> {
             last_prefix: 0,
             calls: BTreeMap::new(),
             spans: Vec::new(),
+            streams: Vec::new(),
         };
         if let Some((name, _)) = services.get(SERVICES_MAX) {
             builder.error(
@@ -84,6 +87,11 @@ impl<'r> Builder<'r> {
         let known: Vec<&str> = builder.cached_prefixes.iter().map(String::as_str).collect();
         for prefix in &builder.invalidations {
             reader.check_name(prefix.span.into(), "cache prefix", prefix.as_str(), &known);
+        }
+        for (caller, endpoint, span) in &builder.streams {
+            if !builder.graph.can_stream(*caller, *endpoint) {
+                builder.error(*span, NEEDS_MULTIPLEXING.0, NEEDS_MULTIPLEXING.1);
+            }
         }
         builder.check_polls();
         if let Some(order) = builder.callees_first() {
@@ -111,22 +119,17 @@ impl<'r> Builder<'r> {
     /// Adds a service with its nodes and the names of its endpoints.
     fn add_service(&mut self, name: &SpannedText, settings: &ServiceSettings) {
         self.check_identifier(name);
-        let is_cache = matches!(settings.store, Some(Store::Lru { .. }));
         let added = settings.upgrade.iter().flat_map(|upgrade| &upgrade.on.0);
-        let mut names = if is_cache {
-            vec!["get", "set"]
-        } else {
-            Vec::new()
+        let (kind, mut names) = match settings.store {
+            Some(Store::Lru { .. }) => (Some("cache command"), vec!["get", "set"]),
+            Some(Store::Queue { .. }) => (Some("queue command"), vec!["publish"]),
+            _ => (None, Vec::new()),
         };
         for (endpoint, _) in settings.on.0.iter().chain(added) {
             self.check_identifier(endpoint);
-            if is_cache {
-                self.reader.check_name(
-                    endpoint.span.into(),
-                    "cache command",
-                    endpoint.as_str(),
-                    &names,
-                );
+            if let Some(kind) = kind {
+                self.reader
+                    .check_name(endpoint.span.into(), kind, endpoint.as_str(), &names);
             } else if !names.contains(&endpoint.as_str()) {
                 names.push(endpoint.as_str());
             }
@@ -225,7 +228,15 @@ impl<'r> Builder<'r> {
     }
 
     fn compile_handlers(&mut self, service: usize, span: Span, settings: &ServiceSettings) {
-        let is_cache = self.graph.services[service].cache_entries().is_some();
+        let built_in = match &settings.store {
+            Some(Store::Lru { .. }) => vec![Op::RunCacheCommand],
+            Some(Store::Queue { to, .. }) => self
+                .resolve_call(service, to)
+                .map_or(Vec::new(), |endpoint| {
+                    vec![Op::Enqueue, Op::Return, Op::Deliver { endpoint }]
+                }),
+            _ => Vec::new(),
+        };
         let removed = settings.upgrade.iter().flat_map(|upgrade| &upgrade.remove);
         let known: Vec<&str> = settings
             .on
@@ -247,11 +258,8 @@ impl<'r> Builder<'r> {
                     Some((name, steps)) => (name.span, steps.as_slice()),
                     None => is_required.then_some((span, &[][..]))?,
                 };
-                let (program, needs_primary) = self.add_program(
-                    (service, span),
-                    steps,
-                    is_cache.then_some(Op::RunCacheCommand),
-                );
+                let (program, needs_primary) =
+                    self.add_program((service, span), steps, built_in.clone());
                 let endpoint = &mut self.graph.endpoints[index];
                 let differs =
                     core::mem::replace(&mut endpoint.needs_primary, needs_primary) != needs_primary;
@@ -261,7 +269,7 @@ impl<'r> Builder<'r> {
                 }
                 Some(program)
             };
-            let old = compile(&settings.on, is_cache);
+            let old = compile(&settings.on, !built_in.is_empty());
             let new = settings
                 .upgrade
                 .as_ref()
@@ -273,8 +281,8 @@ impl<'r> Builder<'r> {
             && let Some(endpoint) = self.resolve_call(service, &poll.call)
         {
             let location = (service, poll.call.span);
-            let (fetch, _) = self.add_program(location, &[], Some(Op::Poll { endpoint }));
-            let (each, writes) = self.add_program(location, &poll.each, None);
+            let (fetch, _) = self.add_program(location, &[], vec![Op::Poll { endpoint }]);
+            let (each, writes) = self.add_program(location, &poll.each, Vec::new());
             self.graph.services[service].poll = Some((fetch, each));
             if writes && settings.replicas * settings.shards > 1 {
                 self.error(
@@ -290,7 +298,7 @@ impl<'r> Builder<'r> {
         &mut self,
         location: (usize, Span),
         steps: &[Step],
-        last: Option<Op>,
+        last: Vec<Op>,
     ) -> (usize, bool) {
         let (program, needs_primary) = Compiler::compile(self, location, steps, last);
         self.graph.programs.push(program);
@@ -318,6 +326,25 @@ impl<'r> Builder<'r> {
         let callee = self.graph.endpoints[endpoint].service;
         self.calls.entry((caller, callee)).or_insert(name.span);
         Some(endpoint)
+    }
+
+    /// Returns the endpoint of a queue, or reports that the queue does not exist.
+    fn resolve_queue(&mut self, caller: usize, name: &SpannedText) -> Option<usize> {
+        let queues = self
+            .graph
+            .services
+            .iter()
+            .filter(|it| matches!(it.settings.store, Some(Store::Queue { .. })));
+        let known = Vec::from_iter(queues.map(|it| it.name.as_str()));
+        self.reader.check_name(
+            name.span.into(),
+            "service with `store: Queue(..)`",
+            name.as_str(),
+            &known,
+        );
+        known
+            .contains(&name.as_str())
+            .then(|| self.resolve_call(caller, name))?
     }
 
     /// Returns the `get` or `set` endpoint of a cache, or reports that the cache does not exist.
@@ -375,10 +402,14 @@ impl<'r> Builder<'r> {
                 .0
                 .iter()
                 .find(|(name, _)| name.text == services[callee].name);
-            (
-                callee,
-                with_defaults(listed.map_or(Vec::new(), |(_, policies)| policies.clone())),
-            )
+            let mut policies =
+                with_defaults(listed.map_or(Vec::new(), |(_, policies)| policies.clone()));
+            for policy in &mut policies {
+                if let Policy::Pool(pool) = policy {
+                    pool.window = services[callee].settings.tcp.window;
+                }
+            }
+            (callee, policies)
         });
         self.graph.services[caller].edges = edges.collect();
     }
@@ -475,6 +506,7 @@ impl<'r> Builder<'r> {
                         let (callee, is_write) = match &instruction.op {
                             Op::Call { endpoint, .. }
                             | Op::Cache { endpoint, .. }
+                            | Op::Deliver { endpoint }
                             | Op::Poll { endpoint } => (Some(*endpoint), false),
                             Op::Execute(operation) => (None, *operation == Operation::Write),
                             _ => continue,

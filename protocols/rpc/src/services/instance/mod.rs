@@ -3,7 +3,7 @@
 mod replication;
 mod telemetry;
 
-use base::link::tcp::{ConnectionId, SocketEvent, SocketRequest, Sockets};
+use base::link::tcp::{ConnectionId, MSS, SocketEvent, SocketRequest, Sockets};
 use kernel::prelude::*;
 use kernel::protocol::StateSummary;
 
@@ -15,9 +15,10 @@ use super::interpreter::{Interpreter, SharedState, Task};
 use super::keys;
 use super::message::{Control, Datagram, Timer};
 use super::program::BODY_MAX;
+use super::queue::{QueueEvent, QueuePort};
 use super::rollout::{Lifecycle, elapsed};
 use super::settings::Store;
-use crate::caller::{Edge, NewCall, Policy, PoolMode};
+use crate::caller::{Edge, NewCall};
 use crate::executor::Executor;
 use crate::layer::{MessageOf, RpcLayer, ServerLayer};
 use crate::services::{Data, Indication, Invoke, Operation, Reply, Request, Rows, ServiceGraph};
@@ -41,7 +42,7 @@ pub(super) struct Instance {
 
 impl Protocol for Instance {
     type Offers = ServiceGraph;
-    type Needs = EitherPort<Net<Datagram>, Sockets<MessageOf<Rows>>>;
+    type Needs = EitherPort<EitherPort<Net<Datagram>, QueuePort>, Sockets<MessageOf<Rows>>>;
     type Timer = Timer;
     type Disk = ServerState<Rows>;
 
@@ -56,10 +57,17 @@ impl Protocol for Instance {
 
 impl RpcLayer<Rows> for Instance {
     fn datagram(to: NodeId, msg: MessageOf<Rows>) -> Req<Self::Needs> {
-        Either::Left(Transmit {
+        Either::Left(Either::Left(Transmit {
             to: to.into(),
             msg: Datagram::Rpc(msg),
-        })
+        }))
+    }
+
+    fn request_stream(request: &Request) -> (u32, u32) {
+        match request.operation {
+            Operation::Stream(messages) => (messages, request.size),
+            _ => (0, 0),
+        }
     }
 
     /// Adds the body of a message to the bytes that are written.
@@ -70,18 +78,7 @@ impl RpcLayer<Rows> for Instance {
             ..
         } = &mut request
         {
-            *padding = match msg {
-                Message::Request {
-                    request: Request { size, .. },
-                    ..
-                }
-                | Message::Reply {
-                    result: CallResult::Success(Reply::Data(Data { size, .. })),
-                    ..
-                }
-                | Message::Chunk { size, .. } => *size,
-                _ => 0,
-            };
+            *padding = body_size(msg);
         }
         Either::Right(request)
     }
@@ -96,10 +93,23 @@ impl ServerLayer<Rows> for Instance {
 
 /// Sends a message of replication or autoscaling.
 fn send(to: impl Into<Group>, msg: Control, fx: &mut impl Effects<Instance>) {
-    fx.request(Either::Left(Transmit {
+    fx.request(Either::Left(Either::Left(Transmit {
         to: to.into(),
         msg: Datagram::Control(msg),
-    }));
+    })));
+}
+
+/// Returns the number of bytes that a message stands for, in addition to its own.
+pub(super) const fn body_size(msg: &MessageOf<Rows>) -> u32 {
+    match msg {
+        Message::Request { request, .. } => request.body_size(),
+        Message::Reply {
+            result: CallResult::Success(Reply::Data(Data { size, .. })),
+            ..
+        }
+        | Message::Chunk { size, .. } => *size,
+        _ => 0,
+    }
 }
 
 impl Instance {
@@ -123,6 +133,7 @@ impl Instance {
             ServerState::default(),
         );
         executor.spans = Some(alloc::vec::Vec::new());
+
         let mut autoscaler = Autoscaler::default();
         autoscaler.ready = settings.replicas;
         Instance {
@@ -165,8 +176,16 @@ impl Instance {
                 self.update_lifecycle(fx);
             }
             Event::Request(invoke) => self.invoke(invoke, fx),
-            Event::Indication(Either::Left(Arrival { from, msg })) => match msg {
-                Datagram::Rpc(msg) => self.on_message(Arrival { from, msg }, None, fx),
+            Event::Indication(Either::Left(Either::Right(event))) => {
+                self.on_queue_event(event, fx.monotonic())
+            }
+            Event::Indication(Either::Left(Either::Left(Arrival { from, msg }))) => match msg {
+                Datagram::Rpc(msg) => {
+                    if u64::from(body_size(&msg)) > MSS {
+                        fx.mark("body_in_datagram");
+                    }
+                    self.on_message(Arrival { from, msg }, None, fx);
+                }
                 Datagram::Control(msg) => self.on_control(Arrival { from, msg }, fx),
             },
             Event::Indication(Either::Right(event)) => self.on_socket(event, fx),
@@ -183,6 +202,30 @@ impl Instance {
             self.push_writes(shard, fx);
         }
         self.report_spans(fx);
+        for request in self.interpreter.state.queue_requests.drain(..) {
+            fx.request(Either::Left(Either::Right(request)));
+        }
+    }
+
+    fn on_queue_event(&mut self, event: QueueEvent, now: LocalTime) {
+        match event {
+            _ if self.lifecycle.is_down => (),
+            QueueEvent::Confirmed(job) => self.executor.wake(job),
+            QueueEvent::Delivered(receipt, content) => {
+                let (graph, service) = (&self.interpreter.graph, self.service());
+                let request = Request {
+                    endpoint: service.name.clone(),
+                    key: content.key,
+                    size: content.size,
+                    operation: Operation::Invoke,
+                };
+                if let Some(task) = graph.endpoints[service.endpoints.start].programs[0]
+                    .and_then(|it| Task::delivery(graph, it, receipt))
+                {
+                    self.executor.spawn(task, content.call, request, now);
+                }
+            }
+        }
     }
 
     /// Starts the periodic activities of the process.
@@ -322,7 +365,7 @@ impl Instance {
             match endpoint.and_then(|it| it.programs[usize::from(lifecycle.is_upgraded)]) {
                 // The host's operating system rejects a datagram for a closed port.
                 _ if lifecycle.is_down => Err(CallResult::Rejected),
-                Some(program) => Ok(Task::new(program, request.size)),
+                Some(program) => Ok(Task::new(program, request.body_size())),
                 None => Err(CallResult::Unimplemented),
             }
         };
@@ -333,15 +376,13 @@ impl Instance {
         match event {
             _ if event.connection().client == fx.me() => self.executor.caller.on_socket(event, fx),
             SocketEvent::Accepted(connection) => {
-                // A real server learns this from the handshake.
-                let Interpreter { graph, service, .. } = &self.interpreter;
-                let caller = &graph.services[graph.service_of(connection.client)];
-                let policies = caller
-                    .edge(*service)
-                    .map_or(&[][..], |edge| &caller.edges[edge].1);
-                let is_pipelined = |it: &Policy| matches!(it, Policy::Pool(pool) if matches!(pool.mode, PoolMode::Pipelined { .. }));
-                self.executor
-                    .accept(connection, policies.iter().any(is_pipelined));
+                self.executor.accept(
+                    connection,
+                    self.interpreter
+                        .graph
+                        .mode_between(connection.client, fx.me()),
+                    self.interpreter.graph.window_of(connection.client),
+                );
             }
             SocketEvent::Received {
                 connection,
@@ -401,7 +442,7 @@ impl Instance {
             endpoint: graph.endpoints[endpoint].name.clone(),
             key: keys::sample(invoke.keys, fx),
             size: u32::try_from(invoke.size).unwrap_or(BODY_MAX),
-            operation: Operation::Invoke,
+            operation: Operation::invoke(invoke.messages),
         };
         let key = IdempotencyKey {
             client: fx.me(),

@@ -64,6 +64,15 @@ pub const METRICS: &[Metric] = &[
         "stale_ratio",
         "fraction of the reads from a database or cache that missed a write of the primary",
     ),
+    Metric::number(
+        "peak_depth",
+        "maximum number of messages in a queue, including unacknowledged ones",
+    )
+    .with_windowing(Windowing::WholeRun),
+    Metric::durations(
+        "message_latency",
+        "time from storing a message in a queue until its consumer acknowledges it",
+    ),
     Metric::durations(
         "poll_delay",
         "time from a write until a poller fetches the row",
@@ -193,6 +202,8 @@ pub struct Telemetry {
     /// The polls that started after the workload had ended.
     late_polls: BTreeSet<IdempotencyKey>,
     poll_delay: PollDelay,
+    /// The time at which each unacknowledged message was stored.
+    enqueued: BTreeMap<IdempotencyKey, SimTime>,
 }
 
 impl Telemetry {
@@ -215,6 +226,7 @@ impl Telemetry {
             failed: 0,
             late_polls: BTreeSet::new(),
             poll_delay: PollDelay::default(),
+            enqueued: BTreeMap::new(),
         })
     }
 
@@ -434,6 +446,18 @@ impl Property<ServiceGraph> for Telemetry {
                     Indication::Rpc(Either::Right(executed)) if self.metric == "poll_delay" => {
                         self.poll_delay.on_executed(now.at, node.primary, executed);
                     }
+                    Indication::Enqueued(key)
+                        if matches!(self.metric, "message_latency" | "peak_depth")
+                            && scope.includes_node(node) =>
+                    {
+                        self.enqueued.entry(*key).or_insert(now.at);
+                        self.numerator = self.numerator.max(self.enqueued.len() as u64);
+                    }
+                    Indication::Acknowledged(key) => {
+                        if let Some(start) = self.enqueued.remove(key) {
+                            self.durations.add(start, now);
+                        }
+                    }
                     Indication::Polled(number)
                         if self.metric == "poll_delay" && scope.includes_node(node) =>
                     {
@@ -450,8 +474,17 @@ impl Property<ServiceGraph> for Telemetry {
     fn finish(&mut self, end: &RunEnd) -> CheckResult {
         let name = self.name;
         let measurement = match self.metric {
-            "calls" | "served" | "peak_queue" | "peak_memory_bytes" => {
+            "calls" | "served" | "peak_depth" | "peak_queue" | "peak_memory_bytes" => {
                 Some(Measurement::count(name, self.numerator))
+            }
+            "message_latency" => {
+                let pending = Measurement::pending(name, self.enqueued.values().copied(), end);
+                return CheckResult::Measured(
+                    [Measurement::durations(name, &self.durations)]
+                        .into_iter()
+                        .chain(pending)
+                        .collect(),
+                );
             }
             "poll_delay" => return CheckResult::Measured(self.poll_delay.measurements(name, end)),
             "replicas" => Some(Measurement::count(name, self.capacity.0)),

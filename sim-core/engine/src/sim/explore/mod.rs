@@ -164,6 +164,8 @@ pub enum ExploreError {
     TooManyRequests,
     /// A handler has too many combinations of random choices. Holds the label of the choice with the most options.
     TooManyChoices(&'static str),
+    /// The requests depend on earlier responses.
+    ClosedLoop,
     /// Some channels are FIFO and others are not.
     MixedOrdering,
     /// The node is affected by a fault other than a crash.
@@ -183,6 +185,7 @@ impl fmt::Display for ExploreError {
             ExploreError::TooManyChoices(label) => {
                 write!(f, "the random choice `{label}` has too many outcomes")
             }
+            ExploreError::ClosedLoop => f.write_str("the workload has closed-loop `clients`"),
             ExploreError::MixedOrdering => f.write_str("only some of the channels are FIFO"),
             ExploreError::FaultyNode(node) => {
                 write!(

@@ -137,7 +137,7 @@ impl AnyEngine<'_> {
                         self.scheduler.push(SimTime::from_nanos(next), node, event);
                     }
                     let number = self.workload.request_number(job, node, n);
-                    let (slot, hash) = self.cluster.create_request(job, number);
+                    let (slot, hash) = self.cluster.create_request(job, number, self.workload.seed);
                     (ValueRef::Request(slot), PendingKind::Request { slot, hash })
                 }
                 _ => continue,

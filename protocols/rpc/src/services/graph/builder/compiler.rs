@@ -39,7 +39,7 @@ impl<'b, 'r> Compiler<'b, 'r> {
         builder: &'b mut Builder<'r>,
         (service, span): (usize, Span),
         steps: &[Step],
-        last: Option<Op>,
+        last: Vec<Op>,
     ) -> (Program, bool) {
         let mut compiler = Compiler {
             builder,
@@ -99,10 +99,29 @@ impl<'b, 'r> Compiler<'b, 'r> {
         let op = match step {
             Step::Cpu { time } => Op::Cpu(time.clone()),
             Step::Io { time } => Op::Io(time.clone()),
-            Step::Call { endpoint, size } => Op::Call {
-                endpoint: self.builder.resolve_call(self.service, endpoint)?,
+            Step::Call {
+                endpoint: name,
+                size,
+                messages,
+            } => {
+                let endpoint = self.builder.resolve_call(self.service, name)?;
+                self.builder.streams.extend((*messages > 0).then_some((
+                    self.service,
+                    endpoint,
+                    name.span,
+                )));
+                Op::Call {
+                    endpoint,
+                    size: self.size(*size)?,
+                    messages: *messages,
+                }
+            }
+            Step::Publish { to, size } => Op::Call {
+                endpoint: self.builder.resolve_queue(self.service, to)?,
                 size: self.size(*size)?,
+                messages: 0,
             },
+            Step::Receive => Op::Receive,
             Step::Body { size } => Op::Body(self.size(*size)?),
             Step::Stream { size } => Op::Stream(self.size(*size)?),
             &Step::Fail {

@@ -1,0 +1,88 @@
+//! The reads with which a node ends a workload that has keys. They reveal writes that were acknowledged and lost.
+
+use std::collections::BTreeMap;
+
+use super::generator::Generator;
+use super::{MicroOp, Operation, Outcome, Reply, Workload};
+
+/// The number of logs in one poll.
+const LOGS_PER_POLL: u64 = 5;
+/// The number of polls without progress that ends a log. A node may fetch messages only after they were requested.
+const EMPTY_POLLS: u32 = 3;
+
+/// The progress of the final reads. The latest keys come first.
+#[derive(Default)]
+pub struct FinalReads {
+    /// The keys below this one are unread.
+    remaining: u64,
+    /// The length of the workload's longest transaction.
+    length: u64,
+    empty_polls: u32,
+    /// The next offset of each log.
+    pub positions: BTreeMap<u64, i64>,
+}
+
+impl FinalReads {
+    /// Starts with the first keys, because a restarted node may observe no other operation.
+    pub fn new() -> FinalReads {
+        FinalReads {
+            remaining: Generator::DEFAULT.keys,
+            ..FinalReads::default()
+        }
+    }
+
+    /// Records the keys of an operation of the workload.
+    pub fn observe(&mut self, operation: &Operation) {
+        let end = match operation {
+            Operation::Send(key, _) | Operation::Put(key, _) | Operation::Cas(key, ..) => key + 1,
+            Operation::Txn(steps) => {
+                self.length = self.length.max(steps.len() as u64);
+                steps.iter().map(|it| it.key + 1).max().unwrap_or(0)
+            }
+            _ => 0,
+        };
+        self.remaining = self.remaining.max(end);
+    }
+
+    /// Returns the next read, if any key is unread.
+    pub fn next(&mut self, workload: Workload) -> Option<Operation> {
+        let end = Some(self.remaining).filter(|it| *it > 0)?;
+        if workload == Workload::Kafka {
+            return Some(Operation::Poll(
+                end.saturating_sub(LOGS_PER_POLL),
+                end.min(LOGS_PER_POLL),
+            ));
+        }
+        self.remaining = end.saturating_sub(self.length.max(1));
+        Some(match workload {
+            Workload::LinKv => Operation::Get(self.remaining),
+            _ => Operation::Txn(
+                (self.remaining..end)
+                    .map(|key| MicroOp { key, write: None })
+                    .collect(),
+            ),
+        })
+    }
+
+    /// Advances after a final poll.
+    pub fn on_outcome(&mut self, outcome: &Outcome) {
+        let Outcome::Ok(Reply::Records(logs)) = outcome else {
+            return;
+        };
+        self.empty_polls += 1;
+        for (key, (start, records)) in logs {
+            if let Some(last) = records
+                .iter()
+                .map(|(offset, _)| offset)
+                .max()
+                .filter(|it| *it >= start)
+            {
+                self.positions.insert(*key, last.saturating_add(1));
+                self.empty_polls = 0;
+            }
+        }
+        if self.empty_polls == EMPTY_POLLS {
+            (self.remaining, self.empty_polls) = (self.remaining.saturating_sub(LOGS_PER_POLL), 0);
+        }
+    }
+}

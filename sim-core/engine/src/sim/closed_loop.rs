@@ -1,0 +1,148 @@
+//! Closed-loop workloads: each client thinks, issues a request and waits for its response (Schroeder et al. 2006, §2).
+//!
+//! A client stops when its node goes down, and starts again with that node.
+
+use std::collections::BTreeMap;
+
+use kernel::id::NodeId;
+use kernel::port_spec::Correlation;
+use kernel::time::{SimDuration, SimTime};
+
+use super::cluster::ErasedObservation;
+use super::engine::AnyEngine;
+use super::schedule::ScheduledEvent;
+
+/// The pause of a client whose request and think time both take no time, as with an open circuit breaker.
+const SPIN_PAUSE: SimDuration = SimDuration::from_millis(1);
+
+/// The clients of all closed-loop jobs.
+#[derive(Clone, Debug, Default)]
+pub(super) struct ClosedLoops {
+    /// The clients of each node and job.
+    groups: BTreeMap<(NodeId, u32), Clients>,
+    /// The number of requests of each job.
+    issued: BTreeMap<u32, u64>,
+    /// The number of requests to the current incarnation of each node.
+    received: BTreeMap<NodeId, u64>,
+    /// The job and the time of each request without a response, by node, ID and order of arrival.
+    outstanding: BTreeMap<(NodeId, u64, u64), (u32, SimTime)>,
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+struct Clients {
+    total: u32,
+    thinking: u32,
+    /// The number of think times so far.
+    cycles: u64,
+}
+
+impl ClosedLoops {
+    pub(super) fn is_empty(&self) -> bool {
+        self.groups.is_empty()
+    }
+
+    /// Records a request of any job, because all requests of a node share its IDs.
+    pub(super) fn on_request(&mut self, node: NodeId, job: u32, now: SimTime) {
+        let count = self.received.entry(node).or_default();
+        self.outstanding.insert((node, *count, *count), (job, now));
+        *count += 1;
+    }
+
+    /// Ends a think time. Returns the number of earlier requests of the job, or `None` if the job is an open loop.
+    pub(super) fn on_due(&mut self, node: NodeId, job: u32) -> Option<u64> {
+        self.groups.get_mut(&(node, job))?.thinking -= 1;
+        let count = self.issued.entry(job).or_default();
+        Some(std::mem::replace(count, *count + 1))
+    }
+
+    /// Returns the job and the time of the request that has finished, if any.
+    fn correlate(&mut self, node: NodeId, correlation: Correlation) -> Option<(u32, SimTime)> {
+        match correlation {
+            Correlation::Started(id) => {
+                let latest = self.received.get(&node)? - 1;
+                let request = self.outstanding.remove(&(node, latest, latest))?;
+                self.outstanding.insert((node, id, latest), request);
+                None
+            }
+            Correlation::Finished(id) => {
+                let (&key, _) = self
+                    .outstanding
+                    .range((node, id, 0)..=(node, id, u64::MAX))
+                    .next()?;
+                self.outstanding.remove(&key)
+            }
+            Correlation::Unsupported => None,
+        }
+    }
+}
+
+impl AnyEngine<'_> {
+    /// Starts the clients of a job, if it has any.
+    pub(super) fn start_clients(&mut self, job: u32) {
+        for (node, total) in self.workload.clients(job) {
+            if self.is_local(node) {
+                self.closed_loops.groups.insert(
+                    (node, job),
+                    Clients {
+                        total,
+                        ..Clients::default()
+                    },
+                );
+                // A restarted process must not repeat the request numbers of its predecessor.
+                self.closed_loops
+                    .issued
+                    .insert(job, self.start_time().as_nanos() / 1_000);
+                (0..total).for_each(|_| self.think(node, job, None));
+            }
+        }
+    }
+
+    /// Lets the clients react to a response, a crash or a restart.
+    pub(super) fn update_clients(&mut self, observation: ErasedObservation) {
+        let loops = &mut self.closed_loops;
+        match observation {
+            ErasedObservation::Requested(node, _) | ErasedObservation::Indicated(node, _) => {
+                if let Some((job, issued)) = self
+                    .cluster
+                    .correlate(observation)
+                    .and_then(|it| loops.correlate(node, it))
+                {
+                    self.think(node, job, Some(issued));
+                }
+            }
+            ErasedObservation::Recovered(node) => {
+                loops.received.remove(&node);
+                loops.outstanding.retain(|(owner, ..), _| *owner != node);
+                let groups = loops.groups.range((node, 0)..=(node, u32::MAX));
+                for (job, stopped) in
+                    Vec::from_iter(groups.map(|((_, job), it)| (*job, it.total - it.thinking)))
+                {
+                    (0..stopped).for_each(|_| self.think(node, job, None));
+                }
+            }
+            _ => (),
+        }
+    }
+
+    /// Schedules the next request of one client, unless its job has ended.
+    fn think(&mut self, node: NodeId, job: u32, previous: Option<SimTime>) {
+        if let Some(clients) = self.closed_loops.groups.get_mut(&(node, job)) {
+            let after = |ready: SimTime| {
+                self.workload
+                    .after_think_time(job, node, clients.cycles, ready.as_nanos())
+            };
+            let next = match (after(self.scheduler.now()), previous) {
+                (Some(at), Some(previous)) if at == previous.as_nanos() => {
+                    after(previous.after(SPIN_PAUSE))
+                }
+                (next, _) => next,
+            };
+            if let Some(at) = next {
+                clients.thinking += 1;
+                self.scheduler
+                    .push(SimTime::from_nanos(at), node, ScheduledEvent::Job(job));
+            }
+            clients.cycles += 1;
+        }
+    }
+}
