@@ -443,3 +443,36 @@ fn shows_an_unneeded_crash_that_the_affected_operation_triggered() {
     assert_eq!(steps[0], "the failure needs no fault");
     assert!(steps[2].contains("node 1 crashed"), "{steps:#?}");
 }
+
+#[test]
+fn a_missed_quorum_is_explained_by_a_withheld_message() {
+    for seed in 0..10 {
+        let steps = explain(&format!(
+            r#"seed: {seed}, nodes: 4, protocol: AuthenticatedEcho(f: 1), links: Assumed(Authenticated),
+            network: (latency: Uniform(min: "1ms", max: "5ms")),
+            faults: [Byzantine(node: 0, behavior: [Silent(to: [1])])],
+            workload: [(at: "1ms", node: 0, do: Multicast("yes"))],
+            expect: ["eventually totality within 1s"]"#
+        ));
+        let difference = steps
+            .iter()
+            .find(|it| it.contains("not in the failing run"));
+        assert!(
+            difference.is_some_and(|it| it.contains("node 0")),
+            "{steps:#?}"
+        );
+    }
+}
+
+#[test]
+fn no_event_is_counted_twice() {
+    let steps = explain(
+        r#"nodes: 2, protocol: EagerMulticast, faults: [Isolate(node: 1, at: "0s")],
+        workload: [(at: "1ms", node: 0, do: Multicast("yes"))],
+        expect: ["eventually agreement within 5s"]"#,
+    );
+    let counts = steps
+        .iter()
+        .filter(|it| it.contains("retransmitted a message (and"));
+    assert_eq!(counts.count(), 1, "{steps:#?}");
+}

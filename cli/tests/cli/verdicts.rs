@@ -716,7 +716,7 @@ fn explanations_show_the_decisive_step() {
             "quorum-register",
             "majority-down",
             "669",
-            "(sent at 410.000ms) (the runs differ here)",
+            "(sent at 410.000ms) (not in the failing run)",
         ),
         (
             "snapshot",

@@ -11,7 +11,7 @@ use super::bug::Bug;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
 #[settings(validate = Self::validate)]
 #[marks(
-    election = "a node's election timeout fired and it became a candidate",
+    election = "a server became a candidate and started an election",
     leader_elected = "a candidate became the leader",
     quorum_lost = "the leader lost contact with a majority and stepped down",
     log_conflict = "a follower deleted entries from the end of its log",

@@ -110,11 +110,30 @@ impl<'a> Comparison<'a> {
         let Some(goal) = self.preventing_event(focus) else {
             return Vec::new();
         };
+        if let Some(input) = self.missing_prerequisite(focus, goal) {
+            return vec![input, goal];
+        }
         let mut chain = causal_chain(self.other, goal.id);
         let last_common = chain
             .iter()
             .rposition(|it| it.id != goal.id && !self.is_missing(it, goal.at));
         chain.split_off(last_common.map_or(0, |index| index + 1))
+    }
+
+    /// If the failing run has the message that triggers `goal` but never reaches the goal, finds an earlier message that it
+    /// lacks. For example, a node receives the last vote of a quorum in both runs, but the first vote in only one.
+    fn missing_prerequisite(&self, focus: &Focus<'_>, goal: &TraceEvent) -> Option<&'a TraceEvent> {
+        let is_input =
+            |it: &&TraceEvent| it.node == goal.node && matches!(it.kind, Kind::Recv { .. });
+        self.in_failing(self.other.get(goal.cause).filter(is_input)?)?;
+        if !focus.is_liveness() || self.in_failing(goal).is_some() {
+            return None;
+        }
+        let earlier = self.other.events.iter().take_while(|it| it.id < goal.id);
+        earlier
+            .filter(is_input)
+            .filter(|it| focus.subject.is_none() || focus.is_mentioned(self.other, it))
+            .find(|it| self.in_failing(it).is_none())
     }
 
     fn preventing_event(&self, focus: &Focus<'_>) -> Option<&'a TraceEvent> {
@@ -214,8 +233,8 @@ impl<'a> Comparison<'a> {
         })
     }
 
-    /// Returns the first message of the other run that the failing run lacks or delays.
-    pub(super) fn first_missing(&self) -> Option<&'a TraceEvent> {
+    /// Returns the messages of the other run that the failing run lacks or delays.
+    pub(super) fn missing_messages(&self) -> impl Iterator<Item = &'a TraceEvent> {
         let end = self
             .failing
             .events
@@ -225,9 +244,9 @@ impl<'a> Comparison<'a> {
             .other
             .events
             .iter()
-            .take_while(|it| end.is_none_or(|end| it.at < end.at));
+            .take_while(move |it| end.is_none_or(|end| it.at < end.at));
         recorded
             .filter(|it| matches!(it.kind, Kind::Send { .. } | Kind::Recv { .. }))
-            .find(|it| self.is_missing(it, it.at))
+            .filter(|it| self.is_missing(it, it.at))
     }
 }

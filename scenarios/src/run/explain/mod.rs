@@ -26,7 +26,7 @@ use super::{
     AssertionStatus, FaultReport, RECORDED_FULL_MAX, RECORDED_MAX, Run, RunDivergence, Verdict,
     format_instant, plan, rerun_and_evaluate,
 };
-use crate::format::{Scenario, Timing};
+use crate::format::{AssertionClass, FaultKind, Scenario, Timing};
 use comparison::{Comparison, content};
 use selection::{Focus, Selection, ends, is_implied};
 pub use step::ExplanationStep;
@@ -72,6 +72,37 @@ pub(super) fn explain(scenario: &Scenario, run: &mut Run, can_repeat: bool) {
             ) = (steps, causes);
         } else if let Some(panicked) = &mut run.panicked {
             panicked.explanation = steps;
+        }
+    }
+    refer_to_first_violation(run);
+}
+
+/// Adds a note to each violation that needs more faults than the first one. Those faults may only spread the earlier damage.
+fn refer_to_first_violation(run: &mut Run) {
+    let safety_violations = run
+        .assertions
+        .iter_mut()
+        .filter(|it| it.class == AssertionClass::Always);
+    let mut violations: Vec<_> = safety_violations
+        .filter_map(|it| {
+            Some((
+                it.violating_event()?.event,
+                it.causes.as_ref()?.list.len(),
+                it,
+            ))
+        })
+        .collect();
+    violations.sort_by_key(|(event, causes, _)| (*event, *causes));
+    let Some(((first_event, fewest, first), later)) = violations.split_first_mut() else {
+        return;
+    };
+    for (event, causes, result) in later {
+        if event > first_event && causes > fewest {
+            let note = format!(
+                "this may follow from the earlier violation of `{}`, which needs fewer faults",
+                first.subject
+            );
+            result.explanation.insert(0, ExplanationStep::note(note));
         }
     }
 }
@@ -146,9 +177,17 @@ impl Explainer<'_> {
             }
             // Such a cause only determines which operation is affected, so the runs' difference does not explain the failure.
             if target.kind(&other).is_some() && target.kind(&other) == target.kind(&reduced) {
+                // A fault that drops a message of the affected operation remains a cause, even if others fail without it.
+                let is_direct = trace.events.iter().any(|event| {
+                    let fault = event.kind.fields().fault.and_then(|it| self.fault(it));
+                    fault.is_some_and(|it| Some(&it.id) == removed.as_ref())
+                        && event.kind.fields().reason.is_some()
+                        && focus.is_mentioned(&trace, event)
+                });
                 if let Some(index) = steps
                     .iter()
                     .position(|it| removed.is_some() && it.cause == removed)
+                    .filter(|_| !is_direct)
                 {
                     let mut step = steps.remove(index);
                     step.text.insert_str(0, "incidental ");
@@ -321,6 +360,15 @@ event.id <= focus.end && matches!(event.kind, Kind::Crash(fault) | Kind::Fault(f
                 ExplanationStep::note(format!("cause: {subject}{}{extent}", fault.description))
                     .caused_by(Some(fault)),
             );
+        }
+        let mut specs = causes
+            .list
+            .iter()
+            .filter_map(|it| self.scenario.faults.get(it.fault as usize));
+        if specs.any(|it| matches!(it.kind, FaultKind::Drift { .. })) {
+            steps.push(ExplanationStep::note(
+                "drift changes only the timing: unless the protocol relies on accurate clocks, it merely exposes a bug",
+            ));
         }
         let mut kept = self
             .scenario
@@ -514,8 +562,19 @@ event.id <= focus.end && matches!(event.kind, Kind::Crash(fault) | Kind::Fault(f
             .first()
             .and_then(|it| comparison.in_failing(other.get(it.cause)?));
         selection.add_differences(&comparison, common.map_or(0, |it| it.id));
-        if chain.is_empty() {
-            chain.extend(comparison.first_missing());
+        // A single message that does not name the affected operation may be unrelated to it.
+        let is_unrelated =
+            |it: &&TraceEvent| it.kind.fields().msg.is_some() && !focus.is_mentioned(other, it);
+        if chain.len() <= 1 && chain.iter().all(is_unrelated) {
+            let related = comparison
+                .missing_messages()
+                .find(|it| focus.is_mentioned(other, it) && comparison.in_failing(it).is_none());
+            let first = || {
+                comparison
+                    .missing_messages()
+                    .find(|it| focus.subject.is_none() || focus.is_mentioned(other, it))
+            };
+            chain = Vec::from_iter(related.or(chain.pop()).or_else(first));
         }
         let steps = chain
             .iter()
@@ -525,10 +584,10 @@ event.id <= focus.end && matches!(event.kind, Kind::Crash(fault) | Kind::Fault(f
             let suffix = match comparison.in_failing(event) {
                 _ if index > 0 => String::new(),
                 Some(late) => format!(
-                    " (the runs differ here: with the failure, not until {})",
+                    " (in the failing run, not until {})",
                     format_instant(late.at)
                 ),
-                None => " (the runs differ here)".to_owned(),
+                None => " (not in the failing run)".to_owned(),
             };
             self.describe_event(other, event, &suffix)
         };

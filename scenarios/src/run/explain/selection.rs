@@ -144,6 +144,8 @@ pub(super) struct Selection<'a> {
     has_acknowledgments: bool,
     /// The ID of each selected event, and the number of similar events that it stands for.
     pub(super) events: BTreeMap<u64, usize>,
+    /// For each event that is only counted, the ID of the selected event that stands for it.
+    counted_by: BTreeMap<u64, u64>,
 }
 
 impl<'a> Selection<'a> {
@@ -164,6 +166,7 @@ impl<'a> Selection<'a> {
                 )
             ),
             events: BTreeMap::new(),
+            counted_by: BTreeMap::new(),
         };
         selection.add_chain(focus.event, 8);
         for event in selection.other_operations() {
@@ -186,6 +189,9 @@ impl<'a> Selection<'a> {
     fn add(&mut self, events: impl IntoIterator<Item = &'a TraceEvent>) {
         for event in events {
             self.events.entry(event.id).or_insert(1);
+            if let Some(first) = self.counted_by.remove(&event.id) {
+                self.events.entry(first).and_modify(|count| *count -= 1);
+            }
         }
     }
 
@@ -206,15 +212,17 @@ impl<'a> Selection<'a> {
         head: usize,
         tail: usize,
     ) {
-        let mut groups = BTreeMap::new();
-        for (key, event) in events.filter(|(_, it)| !self.events.contains_key(&it.id)) {
-            groups.entry(key).or_insert((event.id, 0)).1 += 1;
+        let mut groups: BTreeMap<K, Vec<u64>> = BTreeMap::new();
+        for (key, event) in events {
+            if !self.events.contains_key(&event.id) && !self.counted_by.contains_key(&event.id) {
+                groups.entry(key).or_default().push(event.id);
+            }
         }
-        self.events.extend(ends(
-            groups.into_values().collect::<BTreeMap<_, _>>(),
-            head,
-            tail,
-        ));
+        for ids in ends(BTreeSet::from_iter(groups.into_values()), head, tail) {
+            self.events.insert(ids[0], ids.len());
+            self.counted_by
+                .extend(ids[1..].iter().map(|id| (*id, ids[0])));
+        }
     }
 
     /// Adds the start and the last `length` steps of an event's causal chain, with the decisions of those steps.
