@@ -14,7 +14,7 @@ pub struct Instrumentation {
     pub labels: Option<Box<dyn MetricLabels>>,
     /// The paths of the settings that inject faults. Explanations name them as possible causes.
     pub fault_settings: Vec<String>,
-    /// Whether the protocol opens TLS connections of its own, of which only the handshake is modeled.
+    /// Whether the protocol uses TLS. Only the handshake is modeled.
     pub has_tls: bool,
 }
 
