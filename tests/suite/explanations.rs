@@ -476,3 +476,39 @@ fn no_event_is_counted_twice() {
         .filter(|it| it.contains("retransmitted a message (and"));
     assert_eq!(counts.count(), 1, "{steps:#?}");
 }
+
+/// Returns the messages and explanations of the violations in a library scenario, one step per line.
+fn explain_library(variant: &str) -> String {
+    let entry = library_runs(10_000).find(|it| it.scenario.name == variant);
+    let scenario = &entry.expect("the variant should exist").scenario;
+    let mut lines = Vec::new();
+    for result in run(scenario, RunOptions::default()).assertions {
+        lines.extend(result.violation.map(|it| it.message));
+        lines.extend(result.explanation.iter().map(ToString::to_string));
+    }
+    lines.join("\n")
+}
+
+#[test]
+fn names_the_harmful_one_of_several_similar_events() {
+    for (variant, expected, count) in [
+        (
+            "offset-reset/out-of-range-latest",
+            "(`offset_reset: Latest`)",
+            2,
+        ),
+        (
+            "byzantine-mid-run",
+            r#"and node 1 delivered "vote yes 2", but"#,
+            1,
+        ),
+        (
+            "stream-pipeline/at-least-once",
+            r#"#3.4 for group 1 "ann" processed"#,
+            2,
+        ),
+    ] {
+        let text = explain_library(variant);
+        assert!(text.matches(expected).count() >= count, "{text}");
+    }
+}

@@ -84,7 +84,7 @@ pub struct SessionTimer(pub NodeId);
 ///
 /// Marks:
 /// * `rebalanced`: a group rebalanced.
-/// * `offset_reset_to_latest`: a group without a committed offset skipped the existing records.
+/// * `offset_reset_to_latest`: a group whose committed offset was missing or out of range skipped the existing records.
 /// * `commit_rejected`: the broker rejected a commit from a stale generation.
 /// * `broker_message_rejected`: the broker received an unexpected message.
 ///

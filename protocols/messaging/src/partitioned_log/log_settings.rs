@@ -36,7 +36,7 @@ type ClusterLink<N> = Link<Partitioned<Either<N, ClusterMessage>>, FairLoss>;
     poll_overdue = "a consumer did not poll within `poll_max` and left its group",
     version_unknown = "a consumer received a record with an unsupported version",
     broker_message_rejected = "a node received an unexpected message",
-    offset_reset_to_latest = "a group without a committed offset skipped the existing records (`offset_reset: Latest`)",
+    offset_reset_to_latest = "a group whose committed offset was missing or out of range skipped the existing records (`offset_reset: Latest`)",
     offset_missing = "a consumer stopped because its group has no offset (`offset_reset: None`)"
 )]
 pub(super) struct LogSettings {

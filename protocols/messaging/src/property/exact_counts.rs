@@ -5,8 +5,8 @@ use alloc::format;
 
 use kernel::id::NodeId;
 use kernel::property::{
-    CheckResult, Exempt, Moment, ObligationStatus, Obligations, Observation, Property, RunEnd,
-    Violation,
+    CheckResult, Description, Exempt, Moment, ObligationStatus, Obligations, Observation, Property,
+    RunEnd, Violation,
 };
 use kernel::text::Text;
 
@@ -35,6 +35,8 @@ pub struct ExactCounts {
     /// The keys and groups whose counts are currently inexact.
     inexact: Obligations<(Text, u8)>,
     has_counts: bool,
+    /// The records that have been processed.
+    processed: BTreeSet<MessageId>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
@@ -45,6 +47,8 @@ struct Counts {
     unconfirmed: u64,
     /// The latest count of each consumer group, partition and node.
     counted: BTreeMap<(u8, Option<u32>, NodeId), u64>,
+    /// The first record that was processed more than once. It explains a count that is too high.
+    duplicate: Option<MessageId>,
 }
 
 impl Counts {
@@ -122,6 +126,13 @@ impl Property<Messaging> for ExactCounts {
                     counts.counted.insert((*group, *partition, node), *count);
                     self.update_obligations(key, node, moment);
                 }
+                MessageEvent::Read { id, key, .. } => {
+                    if !self.processed.insert(*id)
+                        && let Some(counts) = self.keys.get_mut(key)
+                    {
+                        counts.duplicate.get_or_insert(*id);
+                    }
+                }
                 MessageEvent::Routed { queues, .. } => {
                     let groups = queues.iter().filter_map(|it| it.checked_sub(MAX_QUEUES));
                     self.groups.extend(groups.filter(|group| *group > 0));
@@ -160,11 +171,23 @@ impl Property<Messaging> for ExactCounts {
                     0 => format!("of {key}"),
                     group => format!("of {key} for group {group}"),
                 };
-                match status {
+                let message = match status {
                     ObligationStatus::Late(at) => {
                         format!("the count {subject} was correct only at {at}ms")
                     }
                     _ => format!("the count {subject} is {sum}, and there were {accepted} records"),
+                };
+                match self
+                    .keys
+                    .get(key)
+                    .and_then(|it| it.duplicate)
+                    .filter(|_| sum > accepted)
+                {
+                    Some(id) => Description::about(
+                        id,
+                        format!("{message}; {id} was processed more than once"),
+                    ),
+                    None => message.into(),
                 }
             })
     }

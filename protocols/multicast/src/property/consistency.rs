@@ -93,10 +93,12 @@ impl<P: Payload> OriginRecord<P> {
             origin.0
         );
         let mut nodes = vec![node];
+        // A payload that `node` has delivered too probably belongs to another multicast.
         let other = self
             .delivered
             .iter()
-            .find_map(|(other, counts)| Some((other, counts.first()?)));
+            .min_by_key(|(_, counts)| counts.count(node))
+            .and_then(|(other, counts)| Some((other, counts.first()?)));
         if let Some((other, other_node)) = other {
             description.push_str(&format!(
                 " and node {} delivered {}",
@@ -108,9 +110,9 @@ impl<P: Payload> OriginRecord<P> {
             }
         }
         let suffix = match self.multicast_count {
-            0 => "nothing",
-            1 => "only once",
-            _ => "fewer messages than that",
+            0 => "nothing".into(),
+            1 => "only once".into(),
+            count => format!("only {count} times for {} distinct payloads", count + 1),
         };
         description.push_str(&format!(", but node {} multicast {suffix}", origin.0));
         Violation::new(moment, &nodes, description)

@@ -344,7 +344,7 @@ impl DeliveryCounts {
         Some(NodeId(index * 64 + word.trailing_zeros()))
     }
 
-    fn count(&self, node: NodeId) -> u32 {
+    pub(super) fn count(&self, node: NodeId) -> u32 {
         let word = self.once.get(node.index() / 64).copied().unwrap_or(0);
         let first = word >> (node.0 % 64) & 1;
         if first == 0 {

@@ -50,13 +50,14 @@ pub(super) struct Comparison<'a> {
 }
 
 impl<'a> Comparison<'a> {
-    /// Pairs the events that have equal times and contents, then those that look equal, and then the other equal contents in order.
+    /// Pairs the events that are equal or look equal: first those with equal times, and then the others in order.
     pub(super) fn new(failing: &'a Trace, other: &'a Trace) -> Self {
         let mut counterparts = [failing, other].map(|trace| vec![0; trace.events.len()]);
         for (hash, is_timed) in [
             (content as fn(_, _) -> u64, true),
             (appearance, true),
             (content, false),
+            (appearance, false),
         ] {
             let unpaired =
                 [(failing, &counterparts[0]), (other, &counterparts[1])].map(|(trace, ids)| {

@@ -5,6 +5,7 @@
 //! 3. The first relevant difference in the run without each cause (`comparison.rs`).
 
 mod comparison;
+mod counterfactuals;
 mod describe;
 mod port;
 mod selection;
@@ -12,15 +13,14 @@ mod step;
 
 use std::collections::BTreeSet;
 
-use engine::sim::{Distances, Setup};
+use engine::sim::Setup;
 use engine::trace::causes::causal_chain;
 use engine::trace::{Trace, TraceEvent, TraceEventKind as Kind};
 use kernel::id::NodeId;
-use kernel::random::{Delay, DrawKey, Purpose};
 use kernel::summary::{node_list, pluralize};
-use kernel::time::{SimDuration, SimTime};
+use kernel::time::SimTime;
 
-use super::causes::{self, Cause, Causes, Minimality, Occurrence, Target, keep_only};
+use super::causes::{self, Causes, Minimality, Occurrence, Target, keep_only};
 use super::cluster::RecordingOptions;
 use super::{
     AssertionStatus, FaultReport, RECORDED_FULL_MAX, RECORDED_MAX, Run, RunDivergence, Verdict,
@@ -33,8 +33,6 @@ pub use step::ExplanationStep;
 
 /// Estimated memory per recorded event in bytes: the event and its text in two runs, and their comparison.
 const BYTES_PER_EVENT: u64 = 500;
-/// Maximum number of causes whose absence is described.
-const COUNTERFACTUALS_MAX: usize = 3;
 
 /// Explains each violation and the panic of a run. If the run cannot be repeated, only its own trace is used.
 pub(super) fn explain(scenario: &Scenario, run: &mut Run, can_repeat: bool) {
@@ -112,13 +110,6 @@ struct Explainer<'a> {
     original: &'a Run,
     target: Target,
 }
-
-/// A change that may prevent the failure, after the phrase that introduces it and the ID of the fault that it removes entirely.
-type Counterfactual<'a> = (
-    String,
-    Option<String>,
-    Box<dyn Fn(&mut Setup) + Send + Sync + 'a>,
-);
 
 impl Explainer<'_> {
     fn explain_from_own_trace(&self) -> Vec<ExplanationStep> {
@@ -298,9 +289,15 @@ impl Explainer<'_> {
     fn describe_triggered_faults(&self, original: &Trace, causes: &Causes) -> Vec<ExplanationStep> {
         let focus = Focus::new(self.original, self.target);
         let triggered = original.events.iter().filter(|event| {
-event.id <= focus.end && matches!(event.kind, Kind::Crash(fault) | Kind::Fault(fault) if causes.list.iter().all(|it| it.fault != fault))
-&& causal_chain(original, event.id).iter().any(|it| focus.is_mentioned(original, it))
-});
+            let (Kind::Crash(fault) | Kind::Fault(fault)) = event.kind else {
+                return false;
+            };
+            event.id <= focus.end
+                && causes.list.iter().all(|it| it.fault != fault)
+                && causal_chain(original, event.id)
+                    .iter()
+                    .any(|it| focus.is_mentioned(original, it))
+        });
         let step = |event: &TraceEvent| {
             self.describe_event(original, event, "")
                 .caused_by(event.kind.fields().fault.and_then(|it| self.fault(it)))
@@ -394,91 +391,6 @@ event.id <= focus.end && matches!(event.kind, Kind::Crash(fault) | Kind::Fault(f
         };
         steps.push(ExplanationStep::note(note));
         steps
-    }
-
-    /// Returns the removal of each cause. Without causes, returns the removal of bandwidth limits and of the variation in latency.
-    fn counterfactuals<'c>(&self, causes: &'c Causes) -> Vec<Counterfactual<'c>> {
-        let scenario = self.scenario;
-        let is_scripted =
-            scenario.network.delivery_script.is_some() || scenario.interleaving.is_some();
-        let is_metric = self
-            .target
-            .result(self.original)
-            .is_some_and(|it| it.violation.is_none());
-        if causes.list.is_empty()
-            && !is_metric
-            && !is_scripted
-            && !plan::has_uniform_latency(scenario)
-        {
-            let latency = median(&scenario.network.latency);
-            let equalize = move |setup: &mut Setup| {
-                keep_only(setup, &[]);
-                setup.network.distances = Distances::None;
-                for channel in causes::channels(setup) {
-                    channel.latency = plan::sampler(&Delay::Fixed(latency));
-                    channel.recorded = None;
-                }
-            };
-            let unthrottle = |setup: &mut Setup| {
-                keep_only(setup, &[]);
-                causes::channels(setup).for_each(|it| it.bandwidth = None);
-            };
-            return vec![
-                (
-                    "if no message has to wait for bandwidth".to_owned(),
-                    None,
-                    Box::new(unthrottle),
-                ),
-                (
-                    format!("if every message takes {}", latency.rounded()),
-                    None,
-                    Box::new(equalize),
-                ),
-            ];
-        }
-        let mut seen = BTreeSet::new();
-        // The removed faults may be enough to cause the failure in another way.
-        let has_others = self.original.faults.iter().any(|fault| {
-            fault.fired > 0
-                && !fault.is_schedule
-                && !causes.list.contains(&Cause {
-                    fault: fault.number,
-                    occurrence: Occurrence::All,
-                })
-                && (fault.fired > 1 || causes.list.iter().all(|it| it.fault != fault.number))
-        });
-        let others = if has_others {
-            " and all unlisted faults"
-        } else {
-            ""
-        };
-        let tested = causes
-            .list
-            .iter()
-            .filter(|it| causes.minimality != Minimality::Unknown && seen.insert(it.fault));
-        let removal = |cause: &'c Cause| -> Option<Counterfactual<'c>> {
-            let rest: Vec<Cause> = causes
-                .list
-                .iter()
-                .copied()
-                .filter(|it| it != cause)
-                .collect();
-            let part = if rest.iter().any(|it| it.fault == cause.fault) {
-                "one occurrence of "
-            } else {
-                ""
-            };
-            Some((
-                format!("without {part}{}{others}", self.fault(cause.fault)?.id),
-                part.is_empty()
-                    .then_some(self.fault(cause.fault)?.id.clone()),
-                Box::new(move |setup| keep_only(setup, &rest)),
-            ))
-        };
-        tested
-            .take(COUNTERFACTUALS_MAX)
-            .filter_map(removal)
-            .collect()
     }
 
     /// Describes the failure in a run that has it.
@@ -665,17 +577,6 @@ event.id <= focus.end && matches!(event.kind, Kind::Crash(fault) | Kind::Fault(f
             && self.scenario.protocol.hosting.program.is_none())
         .then(|| format!("no message was ever sent to {}", node_list(&unreached)))
     }
-}
-
-/// Estimates the median of a distribution.
-fn median(delay: &Delay) -> SimDuration {
-    let (sampler, draws) = (
-        plan::sampler(delay),
-        DrawKey::new(0, Purpose::Delay).at(0, 0),
-    );
-    let mut samples: Vec<SimDuration> = (0..101).map(|lane| sampler.sample(draws, lane)).collect();
-    samples.sort();
-    samples[samples.len() / 2]
 }
 
 /// Replaces the event numbers of a rerun with those of the original run.

@@ -212,10 +212,14 @@ impl<'a> Selection<'a> {
         head: usize,
         tail: usize,
     ) {
-        let mut groups: BTreeMap<K, Vec<u64>> = BTreeMap::new();
+        let mut groups: BTreeMap<(K, bool), Vec<u64>> = BTreeMap::new();
         for (key, event) in events {
             if !self.events.contains_key(&event.id) && !self.counted_by.contains_key(&event.id) {
-                groups.entry(key).or_default().push(event.id);
+                // An event that precedes the obligation can be harmless, so it never stands for a later one.
+                groups
+                    .entry((key, event.id > self.focus.event))
+                    .or_default()
+                    .push(event.id);
             }
         }
         for ids in ends(BTreeSet::from_iter(groups.into_values()), head, tail) {

@@ -1,0 +1,119 @@
+//! The changes with which a failing run is repeated, to show what prevents the failure.
+
+use std::collections::BTreeSet;
+
+use engine::sim::{Distances, Setup};
+use kernel::random::{Delay, DrawKey, Purpose};
+use kernel::time::SimDuration;
+
+use super::Explainer;
+use crate::run::causes::{self, Cause, Causes, Minimality, Occurrence, keep_only};
+use crate::run::plan;
+
+/// Maximum number of causes whose absence is described.
+const COUNTERFACTUALS_MAX: usize = 3;
+
+/// A change that may prevent the failure, after the phrase that introduces it and the ID of the fault that it removes entirely.
+type Counterfactual<'a> = (
+    String,
+    Option<String>,
+    Box<dyn Fn(&mut Setup) + Send + Sync + 'a>,
+);
+
+impl Explainer<'_> {
+    /// Returns the removal of each cause. Without causes, returns the removal of bandwidth limits and of the variation in latency.
+    pub(super) fn counterfactuals<'c>(&self, causes: &'c Causes) -> Vec<Counterfactual<'c>> {
+        let scenario = self.scenario;
+        let is_scripted =
+            scenario.network.delivery_script.is_some() || scenario.interleaving.is_some();
+        let is_metric = self
+            .target
+            .result(self.original)
+            .is_some_and(|it| it.violation.is_none());
+        if causes.list.is_empty()
+            && !is_metric
+            && !is_scripted
+            && !plan::has_uniform_latency(scenario)
+        {
+            let latency = median(&scenario.network.latency);
+            let equalize = move |setup: &mut Setup| {
+                keep_only(setup, &[]);
+                setup.network.distances = Distances::None;
+                for channel in causes::channels(setup) {
+                    channel.latency = plan::sampler(&Delay::Fixed(latency));
+                    channel.recorded = None;
+                }
+            };
+            let unthrottle = |setup: &mut Setup| {
+                keep_only(setup, &[]);
+                causes::channels(setup).for_each(|it| it.bandwidth = None);
+            };
+            return vec![
+                (
+                    "if no message has to wait for bandwidth".to_owned(),
+                    None,
+                    Box::new(unthrottle),
+                ),
+                (
+                    format!("if every message takes {}", latency.rounded()),
+                    None,
+                    Box::new(equalize),
+                ),
+            ];
+        }
+        let mut seen = BTreeSet::new();
+        // The removed faults may be enough to cause the failure in another way.
+        let has_others = self.original.faults.iter().any(|fault| {
+            fault.fired > 0
+                && !fault.is_schedule
+                && !causes.list.contains(&Cause {
+                    fault: fault.number,
+                    occurrence: Occurrence::All,
+                })
+                && (fault.fired > 1 || causes.list.iter().all(|it| it.fault != fault.number))
+        });
+        let others = if has_others {
+            " and all unlisted faults"
+        } else {
+            ""
+        };
+        let tested = causes
+            .list
+            .iter()
+            .filter(|it| causes.minimality != Minimality::Unknown && seen.insert(it.fault));
+        let removal = |cause: &'c Cause| -> Option<Counterfactual<'c>> {
+            let rest: Vec<Cause> = causes
+                .list
+                .iter()
+                .copied()
+                .filter(|it| it != cause)
+                .collect();
+            let part = if rest.iter().any(|it| it.fault == cause.fault) {
+                "one occurrence of "
+            } else {
+                ""
+            };
+            Some((
+                format!("without {part}{}{others}", self.fault(cause.fault)?.id),
+                part.is_empty()
+                    .then_some(self.fault(cause.fault)?.id.clone()),
+                Box::new(move |setup| keep_only(setup, &rest)),
+            ))
+        };
+        tested
+            .take(COUNTERFACTUALS_MAX)
+            .filter_map(removal)
+            .collect()
+    }
+}
+
+/// Estimates the median of a distribution.
+fn median(delay: &Delay) -> SimDuration {
+    let (sampler, draws) = (
+        plan::sampler(delay),
+        DrawKey::new(0, Purpose::Delay).at(0, 0),
+    );
+    let mut samples: Vec<SimDuration> = (0..101).map(|lane| sampler.sample(draws, lane)).collect();
+    samples.sort();
+    samples[samples.len() / 2]
+}
