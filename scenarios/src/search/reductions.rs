@@ -157,8 +157,8 @@ impl ReductionCollector<'_> {
                 self.add_replacements(single_request(name, fields));
                 for (index, (key, value)) in fields.iter().enumerate() {
                     // Keep `do`, whose values are meaningful to the reader. Keep `fifo`, because removing it could
-                    // produce a failure that the original network rules out.
-                    if value.is_default() || matches!(*key, "do" | "fifo") {
+                    // produce a failure that the original network rules out. Without `think`, clients issue more requests.
+                    if value.is_default() || matches!(*key, "do" | "fifo" | "think") {
                         continue;
                     }
                     if !(self.keeps_fault_ends && is_fault_end_field(key)) {

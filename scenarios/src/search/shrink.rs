@@ -177,26 +177,22 @@ pub fn shrink(
     tree = shrinker.stop_after_violation(&tree).unwrap_or(tree);
     tree = shrinker.pin_fault_times(&tree).unwrap_or(tree);
     tree = shrinker.pin_fault_targets(&tree).unwrap_or(tree);
-    tree = shrinker.with_assumed_links(&tree).unwrap_or(tree);
-    if !shrinker.reduce_schedule(&mut tree, LARGE_SCHEDULE_STEPS, &[STRETCH_FACTOR]) {
-        while let Some(shorter) = shrinker.with_another_seed(&tree) {
-            tree = shorter;
-        }
+    // A program allows only a few hundred runs, so its faults come first, and a long schedule is never made explicit.
+    let is_program = scenario.protocol.hosting.program.is_some();
+    if is_program {
+        shrinker.remove_faults(&mut tree);
+        tree = shrinker.stop_after_violation(&tree).unwrap_or(tree);
         shrinker.reduce(&mut tree);
-        shrinker.reduce_deliveries(&mut tree);
     }
-    // Try an explicit schedule again. Even if that failed for the original run, it may work for the reduced run.
-    shrinker.reduce_schedule(&mut tree, SMALL_SCHEDULE_STEPS, &[STRETCH_FACTOR, 1]);
-    if let Some(unseeded) = shrinker.without_seed(&tree) {
-        tree = unseeded;
-        shrinker.reduce(&mut tree);
+    if !is_program || !failure.is_liveness() && !shrinker.is_too_long_to_list(&tree) {
+        tree = shrinker.shorten_schedule(tree);
     }
     // The reduced scenario may fail earlier.
     tree = shrinker.stop_after_violation(&tree).unwrap_or(tree);
     tree = shrinker.halve_stop_time(&tree).unwrap_or(tree);
-    tree = shrinker.without_event_limit(&tree).unwrap_or(tree);
     // The earlier stop time may have made more parts unnecessary.
     shrinker.reduce(&mut tree);
+    tree = shrinker.without_event_limit(&tree).unwrap_or(tree);
     tree.set(
         "trace",
         RonValue::Default(Box::new(RonValue::Leaf("Messages".to_owned()))),
@@ -257,6 +253,47 @@ pub(super) struct Shrinker<'s> {
 }
 
 impl Shrinker<'_> {
+    /// Searches for a failing run with fewer messages, and makes its schedule explicit if possible.
+    fn shorten_schedule(&mut self, mut tree: RonValue) -> RonValue {
+        tree = self.with_assumed_links(&tree).unwrap_or(tree);
+        if !self.reduce_schedule(&mut tree, LARGE_SCHEDULE_STEPS, &[STRETCH_FACTOR]) {
+            while let Some(shorter) = self.with_another_seed(&tree) {
+                tree = shorter;
+            }
+            self.reduce(&mut tree);
+            self.reduce_deliveries(&mut tree);
+        }
+        // Try an explicit schedule again. Even if that failed for the original run, it may work for the reduced run.
+        self.reduce_schedule(&mut tree, SMALL_SCHEDULE_STEPS, &[STRETCH_FACTOR, 1]);
+        if let Some(unseeded) = self.without_seed(&tree) {
+            tree = unseeded;
+            self.reduce(&mut tree);
+        }
+        tree
+    }
+
+    /// Removes the faults that the failure does not need: first half of them at a time, then a quarter, and so on.
+    fn remove_faults(&mut self, tree: &mut RonValue) -> Option<()> {
+        let mut size = self.loader.read(tree)?.faults.len();
+        while size > 1 {
+            size = size.div_ceil(2);
+            for start in (0..self.loader.read(tree)?.faults.len())
+                .step_by(size)
+                .rev()
+            {
+                let is_kept = |number: u32| !(start..start + size).contains(&(number as usize));
+                let candidate = self
+                    .loader
+                    .read(tree)?
+                    .with_edited_faults(|number, _| is_kept(number));
+                if let Some(smaller) = self.test_candidate(&candidate) {
+                    *tree = smaller;
+                }
+            }
+        }
+        Some(())
+    }
+
     /// Applies reductions until none of them preserves the failure.
     pub(super) fn reduce(&mut self, tree: &mut RonValue) {
         let faults = self.loader.read(tree).map_or(Vec::new(), |it| it.faults);
