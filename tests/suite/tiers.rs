@@ -3,7 +3,8 @@
 use crate::imports::{root, rust_sources};
 
 /// Packages, and the directories of their tests that `.ci/slow` compiles.
-const SLOW_TIER: [(&str, &str); 5] = [
+const SLOW_TIER: [(&str, &str); 6] = [
+    ("stormglass-rpc", "protocols/rpc/src"),
     ("stormglass-commands", "commands/src"),
     ("stormglass", "cli/tests/cli"),
     ("stormglass-scenarios", "scenarios/src"),
@@ -46,5 +47,34 @@ fn every_ignored_test_is_in_a_tier() {
                 path.display()
             );
         }
+    }
+}
+
+/// A crate without examples disables its doctests, because looking for them takes seconds.
+#[test]
+fn no_doctest_is_disabled() {
+    let crates = [
+        "adapter",
+        "commands/src",
+        "playground",
+        "protocols",
+        "sim-core",
+        "udp",
+    ];
+    for (path, text) in crates.iter().flat_map(|it| rust_sources(&root().join(it))) {
+        let manifest = path
+            .ancestors()
+            .find_map(|it| std::fs::read_to_string(it.join("Cargo.toml")).ok());
+        let fences = text
+            .lines()
+            .filter_map(|it| Some(it.trim().strip_prefix("//")?.split_once("```")?.1));
+        let has_example = fences
+            .step_by(2)
+            .any(|it| !["text", "ignore", "ron"].contains(&it));
+        assert!(
+            !has_example || !manifest.unwrap().contains("doctest = false"),
+            "{}",
+            path.display()
+        );
     }
 }

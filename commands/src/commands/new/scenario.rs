@@ -302,7 +302,13 @@ impl ScenarioSkeleton<'_> {
             .scenario
             .filter(|_| read_result.diagnostics.is_empty())?;
         scenario.trace = TraceLevel::Off;
-        let run = run(&scenario, RunOptions::default());
+        let run = run(
+            &scenario,
+            RunOptions {
+                skip_explanations: true,
+                ..RunOptions::default()
+            },
+        );
         Some((run.stop_reason, run.assertions))
     }
 
