@@ -175,6 +175,10 @@ fn library_covers_every_format_feature() {
                 .map(|(name, _)| *name),
         );
     }
+    // Only real servers can be killed, and the library starts no programs.
+    used.entry("scenario.faults")
+        .or_default()
+        .insert("Kill".to_owned());
     let docs = describe(builtin_registry().entries());
     let mut missing = Vec::new();
     for (path, keywords) in &used {

@@ -8,26 +8,18 @@ use std::process::Command;
 
 use adapter::{Context, Log, StateMachine};
 use kernel::prelude::*;
-use kernel::protocol_spec::{ExternalProgram, RealTimeExceeded};
+use kernel::protocol_spec::{ExternalProgram, HostingError};
 use kernel::settings::Named;
-use kernel::text::is_printable;
 use macros::Settings;
 use serde::Deserialize;
 use serde_json::json;
 use serde_json::value::RawValue;
-use supervisor::{Clocks, Options, StepEnd};
+use supervisor::{Clocks, Options, START_OF_RUN, StepEnd};
 
 use crate::message::{Message, SERVICES, parse_client, parse_node};
+use crate::output::{OUTPUT_MAX, Output, STDERR, STDOUT, quote};
 use crate::process::{Mode, Process};
 
-/// The wall clock at the start of a run, in nanoseconds since the Unix epoch: 2025-01-01 at midnight UTC.
-const START_OF_RUN: u64 = 1_735_689_600_000_000_000;
-/// Maximum output for one event, and maximum length of a line, in bytes.
-const OUTPUT_MAX: usize = 16 << 20;
-/// The number of lines of standard error that a failure report includes.
-const REPORTED_LINES: usize = 12;
-/// Maximum length of a quoted line in a failure report, in characters.
-const REPORTED_CHARS: usize = 200;
 /// The variables that a program inherits. Others could make a run depend on the shell from which it is started.
 const INHERITED_VARIABLES: [&str; 5] = ["PATH", "HOME", "SYSTEMROOT", "TEMP", "USERPROFILE"];
 
@@ -62,6 +54,7 @@ impl ProgramSettings {
             path: self.program.clone(),
             directory: self.directory.clone(),
             is_reproducible: self.mode.effective() != Mode::RealTime,
+            is_server: false,
         }
     }
 
@@ -126,9 +119,7 @@ pub struct Program<M: StateMachine> {
     received: u64,
     /// The current second of the monotonic clock, and the number of messages sent in it.
     sent: (u64, u32),
-    /// The incomplete last lines of standard output and standard error.
-    partial_lines: [Vec<u8>; 2],
-    recent_log: VecDeque<String>,
+    streams: Output,
     /// The lines of standard output that have not been executed yet.
     output: VecDeque<Vec<u8>>,
 }
@@ -176,8 +167,7 @@ impl<M: StateMachine<Message = Message>> Program<M> {
             deadline: None,
             received: 0,
             sent: (0, 0),
-            partial_lines: Default::default(),
-            recent_log: VecDeque::new(),
+            streams: Output::default(),
             output: VecDeque::new(),
         };
         let names: Vec<String> = (0..servers).map(|node| NodeId(node).to_string()).collect();
@@ -227,12 +217,13 @@ impl<M: StateMachine<Message = Message>> Program<M> {
         let clocks = Clocks {
             monotonic: self.cx.elapsed().as_nanos().try_into().unwrap_or(u64::MAX),
             wall: START_OF_RUN.saturating_add_signed(self.cx.now().as_nanos()),
+            sync_delay: 0,
         };
         let step = self.process.step(clocks, message);
         let has_ended = !matches!(step.end, StepEnd::Idle(_));
-        let stderr = self.take_lines(1, step.stderr, has_ended);
+        let stderr = self.streams.take_lines(STDERR, step.stderr, has_ended);
         for line in String::from_utf8_lossy(&stderr).lines() {
-            self.log(line.to_owned());
+            self.cx.log(self.streams.remember(line));
         }
         let deadline = match step.end {
             StepEnd::Idle(deadline) => deadline,
@@ -241,7 +232,7 @@ impl<M: StateMachine<Message = Message>> Program<M> {
                 "wrote more than {} MiB for one event, probably in an endless loop",
                 OUTPUT_MAX >> 20
             )),
-            StepEnd::TimedOut => resume_unwind(Box::new(RealTimeExceeded(self.report(format!(
+            StepEnd::TimedOut => resume_unwind(Box::new(HostingError(self.report(format!(
                 "was busy for more than {} of real time (`busy_timeout`); {}",
                 self.settings.busy_timeout,
                 match self.settings.mode {
@@ -250,7 +241,7 @@ impl<M: StateMachine<Message = Message>> Program<M> {
                 }
             ))))),
         };
-        let stdout = self.take_lines(0, step.stdout, false);
+        let stdout = self.streams.take_lines(STDOUT, step.stdout, false);
         let lines = stdout.split(|byte| *byte == b'\n').map(<[u8]>::trim_ascii);
         self.output
             .extend(lines.filter(|line| !line.is_empty()).map(<[u8]>::to_vec));
@@ -265,30 +256,6 @@ impl<M: StateMachine<Message = Message>> Program<M> {
         }
     }
 
-    /// Appends `bytes` to a stream, and returns its complete lines, or everything if `is_last`.
-    fn take_lines(&mut self, stream: usize, bytes: Vec<u8>, is_last: bool) -> Vec<u8> {
-        let last_newline = bytes.iter().rposition(|byte| *byte == b'\n');
-        let partial = &mut self.partial_lines[stream];
-        let end = last_newline.map_or(0, |index| partial.len() + index + 1);
-        partial.extend(bytes);
-        let rest = partial.split_off(if is_last { partial.len() } else { end });
-        if rest.len() > OUTPUT_MAX {
-            self.fail(format!(
-                "wrote a line of more than {} MiB",
-                OUTPUT_MAX >> 20
-            ));
-        }
-        std::mem::replace(&mut self.partial_lines[stream], rest)
-    }
-
-    fn log(&mut self, line: String) {
-        if self.recent_log.len() == REPORTED_LINES {
-            self.recent_log.pop_front();
-        }
-        self.recent_log.push_back(line.clone());
-        self.cx.log(line);
-    }
-
     /// Executes one line of standard output, or returns it if it is a message to a client.
     fn route(&mut self, line: &[u8]) -> Option<Message> {
         let excerpt = || quote(&String::from_utf8_lossy(line));
@@ -296,9 +263,9 @@ impl<M: StateMachine<Message = Message>> Program<M> {
             Ok(envelope) => envelope,
             Err(error) => match serde_json::from_slice(line) {
                 Ok(LogLine { log }) if self.settings.mode == Mode::Library => {
- self.log(log);
- return None;
-}
+                    self.cx.log(self.streams.remember(&log));
+                    return None;
+                }
                 _ => self.fail(format!(
                     "wrote a line to stdout that is not a message; log to stderr instead\n    line: {}\n    error: {error}",
                     excerpt()
@@ -366,29 +333,13 @@ impl<M: StateMachine<Message = Message>> Program<M> {
     }
 
     fn report(&self, problem: impl Display) -> String {
-        let mut report = format!("node {} {problem}", self.cx.me().0);
-        if !self.partial_lines[0].is_empty() {
-            let line = quote(&String::from_utf8_lossy(&self.partial_lines[0]));
-            report += &format!("\n    stdout without a newline: {line}");
-        }
-        for line in &self.recent_log {
-            report += &format!("\n    stderr: {}", quote(line));
-        }
-        report
+        format!("node {} {problem}{}", self.cx.me().0, self.streams)
     }
 }
 
 /// Ends the run like a panic in a protocol, but without a location in this crate.
 fn fail(report: String) -> ! {
     resume_unwind(Box::new(report))
-}
-
-/// Returns the start of a program's line without control characters.
-pub fn quote(line: &str) -> String {
-    let characters = line.chars().take(REPORTED_CHARS);
-    characters
-        .map(|it| if is_printable(it) { it } else { ' ' })
-        .collect()
 }
 
 fn is_object(json: &str) -> bool {

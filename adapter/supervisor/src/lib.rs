@@ -3,12 +3,15 @@
 //! A seccomp filter stops a thread at each system call that blocks, reads a clock or returns entropy, and the supervisor
 //! emulates that call through ptrace. Only one thread runs at a time, until it blocks, so the interleaving of threads is
 //! a function of the inputs. The approach follows rr (O'Callahan et al., *Engineering Record and Replay for
-//! Deployability*, 2017, §2.2), but never preempts a thread that makes no system calls.
+//! Deployability*, 2017, §2.2), but preempts a thread only at a system call or in a spin loop.
 //!
-//! This is not a security sandbox. The program can use files and sockets like any other process of its user.
+//! A program on a [`Machine`] also has private files and simulated sockets. That requires Linux 5.12 or later.
+//!
+//! This is not a security sandbox. Without a machine, the program can use files and sockets like any other process.
 
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod linux;
+mod machine;
 #[cfg(not(all(target_os = "linux", target_arch = "x86_64")))]
 mod unsupported;
 
@@ -16,9 +19,14 @@ use std::process::ExitStatus;
 use std::time::Duration;
 
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
-pub use linux::{Supervisor, is_available};
+pub use linux::{Machine, Supervisor, is_available};
 #[cfg(not(all(target_os = "linux", target_arch = "x86_64")))]
-pub use unsupported::{Supervisor, is_available};
+pub use unsupported::{Machine, Supervisor, is_available};
+
+pub use machine::{Flow, FlowEvent, LostWrites, MachineOptions};
+
+/// The wall clock at the start of a run, in nanoseconds since the Unix epoch: 2025-01-01 at midnight UTC.
+pub const START_OF_RUN: u64 = 1_735_689_600_000_000_000;
 
 /// The options of one supervised program.
 #[derive(Clone, Copy, Debug)]
@@ -40,10 +48,12 @@ pub struct Clocks {
     pub monotonic: u64,
     /// The wall clock, in nanoseconds since the Unix epoch.
     pub wall: u64,
+    /// The time that a slow disk adds to each sync on a machine, in nanoseconds.
+    pub sync_delay: u64,
 }
 
 /// The result of running a program until it has nothing more to do.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Step {
     /// The bytes that the program wrote to its standard output.
     pub stdout: Vec<u8>,
@@ -51,6 +61,10 @@ pub struct Step {
     pub stderr: Vec<u8>,
     /// The reason why the step ended.
     pub end: StepEnd,
+    /// The number of syncs that the program started on its machine.
+    pub syncs: u64,
+    /// The name of the system call in which the step timed out, or of an unsupported one that may have caused the exit.
+    pub unsupported_call: Option<String>,
 }
 
 /// The reason why a step ended. The program can continue only if it is idle.
@@ -64,4 +78,10 @@ pub enum StepEnd {
     TimedOut,
     /// The step exceeded [`Options::output_limit`].
     TooMuchOutput,
+}
+
+impl Default for StepEnd {
+    fn default() -> StepEnd {
+        StepEnd::Idle(None)
+    }
 }

@@ -4,7 +4,14 @@ use std::convert::Infallible;
 use std::io;
 use std::process::Command;
 
-use crate::{Clocks, Options, Step};
+use crate::{Clocks, Flow, FlowEvent, LostWrites, MachineOptions, Options, Step};
+
+fn unsupported<T>() -> io::Result<T> {
+    Err(io::Error::new(
+        io::ErrorKind::Unsupported,
+        "the supervisor requires Linux on x86-64",
+    ))
+}
 
 /// Returns whether this machine can supervise programs.
 #[must_use]
@@ -22,12 +29,58 @@ impl Supervisor {
     /// # Errors
     /// Always fails.
     pub fn spawn(_command: Command, _options: Options) -> io::Result<Supervisor> {
-        let message = "the supervisor requires Linux on x86-64";
-        Err(io::Error::new(io::ErrorKind::Unsupported, message))
+        unsupported()
     }
 
     /// Runs the program until it is idle.
     pub fn step(&mut self, _clocks: Clocks, _input: &[u8]) -> Step {
+        match self.0 {}
+    }
+}
+
+/// A simulated host, which cannot exist on this platform.
+#[derive(Clone)]
+pub struct Machine(Infallible);
+
+#[expect(missing_docs, reason = "the methods are documented for Linux")]
+impl Machine {
+    pub fn new(_: &MachineOptions) -> io::Result<Machine> {
+        unsupported()
+    }
+
+    pub fn spawn(&self, _: Command, _: Options) -> io::Result<Supervisor> {
+        match self.0 {}
+    }
+
+    pub fn advance(&self, _: u64) -> Option<u64> {
+        match self.0 {}
+    }
+
+    pub fn is_listening(&self, _: u16) -> bool {
+        match self.0 {}
+    }
+
+    pub fn has_served(&self) -> bool {
+        match self.0 {}
+    }
+
+    pub fn receive(&self, _: Flow, _: FlowEvent) -> bool {
+        match self.0 {}
+    }
+
+    pub fn transmit(&self) -> Option<(Flow, FlowEvent)> {
+        match self.0 {}
+    }
+
+    pub fn finish_setup(&self) {
+        match self.0 {}
+    }
+
+    pub fn has_mapped_files(&self) -> bool {
+        match self.0 {}
+    }
+
+    pub fn lose_power(&self, _: u64) -> io::Result<Vec<LostWrites>> {
         match self.0 {}
     }
 }

@@ -29,10 +29,10 @@ for line in sys.stdin:
 "#;
 
 /// A directory with the executable `node`.
-struct Project(TempDir);
+pub struct Project(TempDir);
 
 impl Project {
-    fn with_script(script: &str) -> Project {
+    pub fn with_script(script: &str) -> Project {
         let project = Project(temp_dir());
         project.write("node", script);
         let executable = fs::Permissions::from_mode(0o755);
@@ -42,14 +42,14 @@ impl Project {
     }
 
     /// Creates a project whose `node` is a shell script that runs Python, as version managers do.
-    fn with_python(source: &str) -> Project {
+    pub fn with_python(source: &str) -> Project {
         let query = Command::new("python3")
             .args(["-c", "import sys; print(sys.executable)"])
             .output();
         let python = query.expect("Python 3 should be installed").stdout;
         let python = String::from_utf8_lossy(&python);
         let project = Project::with_script(&format!(
-            "#!/bin/sh\n'{}' -S \"$(pwd)/node.py\" \"$@\"\n",
+            "#!/bin/sh\n'{}' -S \"$(dirname \"$0\")/node.py\" \"$@\"\n",
             python.trim()
         ));
         project.write("node.py", source);
@@ -60,11 +60,11 @@ impl Project {
         Project::with_python(&NODE.replace("HANDLER", handler))
     }
 
-    fn path(&self) -> &Path {
+    pub fn path(&self) -> &Path {
         self.0.path()
     }
 
-    fn write(&self, name: &str, text: &str) {
+    pub fn write(&self, name: &str, text: &str) {
         fs::write(self.path().join(name), text).expect("the directory should be writable");
     }
 
@@ -84,7 +84,7 @@ impl Project {
 
     /// Runs a command, checks its exit code and that its output contains each of `expected`, and returns the output.
     #[track_caller]
-    fn expect(&self, command: &str, code: i32, expected: &[&str]) -> String {
+    pub fn expect(&self, command: &str, code: i32, expected: &[&str]) -> String {
         let (text, actual) = run_combined(self.path(), &command.split(' ').collect::<Vec<_>>());
         let is_match = actual == Some(code) && expected.iter().all(|part| text.contains(part));
         assert!(
@@ -95,7 +95,7 @@ impl Project {
     }
 }
 
-fn repository_file(path: &str) -> String {
+pub fn repository_file(path: &str) -> String {
     fs::read_to_string(repository_root().join(path)).expect("the file should exist")
 }
 
@@ -267,8 +267,8 @@ fn misbehaving_programs_are_reported() {
         );
         project.expect(
             "run s.ron --check-determinism",
-            5,
-            &["the program failed", expected],
+            if expected.contains("busy") { 3 } else { 5 },
+            &[expected],
         );
     }
     for (script, expected) in [

@@ -15,6 +15,7 @@ mod new_crate;
 mod path;
 mod pictures;
 mod prerequisites;
+mod servers;
 mod sweep;
 mod sweep_charts;
 mod tools;

@@ -37,6 +37,15 @@ pub fn has_python_and_ptrace() -> bool {
     has_python() && require("ptrace", python_succeeds(PTRACE_PROBE))
 }
 
+/// Like [`has_python_and_ptrace`], and also requires unprivileged user namespaces.
+#[cfg(unix)]
+pub fn has_namespaces() -> bool {
+    let output = Command::new("unshare")
+        .args(["-Urnpf", "--mount-proc", "true"])
+        .output();
+    has_python_and_ptrace() && require("namespaces", output.is_ok_and(|it| it.status.success()))
+}
+
 #[cfg(unix)]
 fn python_succeeds(script: &str) -> bool {
     let mut python = Command::new("python3");

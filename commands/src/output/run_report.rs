@@ -176,6 +176,7 @@ impl RunReport<'_> {
         if let Some(panicked) = &self.run.panicked {
             let (at, event) = (panicked.at.at.rounded(), panicked.at.event);
             let subject = match self.scenario.protocol.hosting.program.as_ref() {
+                Some(_) if panicked.is_hosting_error => "the simulation cannot continue",
                 Some(_) => "the program failed",
                 None => "the protocol panicked",
             };
@@ -466,6 +467,9 @@ impl RunReport<'_> {
                 )
             }
             Verdict::Fail => ("FAIL", Style::Failure, format!("   {}", phrases.join(", "))),
+            Verdict::Inconclusive if run.hosting_error().is_some() => {
+                ("ERROR", Style::Failure, "   no verdict".to_owned())
+            }
             Verdict::Inconclusive => (
                 "INCONCLUSIVE",
                 Style::Warning,

@@ -328,6 +328,10 @@ fn annotations(sources: &Sources, run: &Run) -> Vec<Annotation> {
         .collect();
     if annotations.is_empty() && run.verdict != Verdict::Pass {
         let message = match &run.panicked {
+            Some(panic) if panic.is_hosting_error => format!(
+                "the simulation cannot continue: {}",
+                panic.message.lines().next().unwrap_or_default()
+            ),
             Some(panic) => format!("the protocol panicked: {}", panic.message),
             None => format!("the run is {}", run.verdict.as_str()),
         };

@@ -109,7 +109,9 @@ fn registry() -> Registry {
 #[must_use]
 #[inline(never)]
 pub fn external_registry() -> Registry {
-    let registry = Registry::new().with::<external::maelstrom::MaelstromSettings>();
+    let registry = Registry::new()
+        .with::<external::maelstrom::MaelstromSettings>()
+        .with::<external::ServersSettings>();
     #[cfg(feature = "multicast")]
     let registry = registry.with::<external::External<json_multicast::JsonMulticast>>();
     #[cfg(feature = "consensus")]

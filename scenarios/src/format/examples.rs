@@ -4,12 +4,12 @@ use super::read::describe;
 use crate::syntax::vocabulary::Word;
 
 /// Returns the examples as pairs of an option path and a complete scenario. Each scenario runs `EagerMulticast` on
-/// eight nodes.
+/// eight nodes. `Kill` is omitted, because it needs real servers.
 pub fn examples() -> impl Iterator<Item = (String, String)> {
     let mut seen: Vec<&Word> = Vec::new();
     let mut examples = Vec::new();
     for doc in describe(&[]) {
-        for option in &doc.options {
+        for option in doc.options.iter().filter(|it| *it != "Kill") {
             let Some((word, vocabulary)) = doc.find_option(option) else {
                 continue;
             };

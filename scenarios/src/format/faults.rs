@@ -133,6 +133,11 @@ declare_keywords! {
         /// State of the disks after the crash. It is parsed after the timing, because it requires a restart.
         disk: DiskAfterCrash => |_| DiskAfterCrash::Durable,
     }
+    /// The processes of a real server are killed, but its machine keeps their writes and refuses connections
+    Kill("Kill(node: 0, at: \"5s\", for: \"1s\")", timing(OnTrigger, Restart)) {
+        /// Nodes whose processes are killed
+        node: NodeSet = fault_targets(),
+    }
     /// A node leaves the group, and notifies its peers if the protocol supports that
     /// The node keeps its disk contents in case it rejoins.
     Leave("Leave(node: 3, at: \"5s\")", timing(OnTrigger, Never)) {
@@ -342,7 +347,10 @@ impl FaultKind {
             | FaultKind::Bridge { .. }
             | FaultKind::MajorityRing { .. }
             | FaultKind::Isolate { .. } => traits.is_partition = true,
-            FaultKind::Crash { .. } | FaultKind::Step { .. } | FaultKind::Chaos { .. } => {}
+            FaultKind::Crash { .. }
+            | FaultKind::Kill { .. }
+            | FaultKind::Step { .. }
+            | FaultKind::Chaos { .. } => {}
         }
         traits
     }

@@ -191,6 +191,7 @@ fn read_variant(
                 read_scenario(&cx, raw, &variants, overrides, registry, selected_variant);
             if let Some(scenario) = &scenario {
                 reject_bundled_program(&cx, scenario, raw.opening_span());
+                reject_inapplicable_faults(&cx, scenario);
             }
             (
                 scenario,
@@ -214,6 +215,31 @@ fn read_variant(
     }
 }
 
+/// Reports the faults that apply only to real servers, or only to other protocols.
+fn reject_inapplicable_faults(cx: &Context<'_>, scenario: &Scenario) {
+    use super::FaultKind::*;
+    for fault in &scenario.faults {
+        let help = match (&fault.kind, scenario.protocol.hosting.runs_servers()) {
+            (Kill { .. }, false) => "use `Crash`",
+            (LostWrites { .. } | TornWrite { .. }, true) => {
+                "use `Crash`, which loses and tears unsynced writes"
+            }
+            (Leave { .. } | Churn { .. } | FullDisk { .. } | FailingDisk { .. }, true) => {
+                "use `Kill` or `Crash`"
+            }
+            (BrownOut { .. }, true) => "use `Slow` or `SlowDisk`",
+            (Byzantine { .. }, true) => "run a modified server in a group of its own",
+            _ => continue,
+        };
+        let title = format!(
+            "`{}` does not apply to `{}`",
+            fault.kind.name(),
+            scenario.protocol.entry.info.name
+        );
+        cx.report(Diagnostic::error(Code::S106, fault.span, title).help(help, Vec::new()));
+    }
+}
+
 /// Reports an error if the scenario is inside an unpacked bundle and would start a program without the user's consent.
 fn reject_bundled_program(cx: &Context<'_>, scenario: &Scenario, span: SourceSpan) {
     let Some(program) = scenario.protocol.hosting.program.as_ref() else {
@@ -226,7 +252,7 @@ fn reject_bundled_program(cx: &Context<'_>, scenario: &Scenario, span: SourceSpa
     if is_bundled && !cx.sources.allows_bundled_programs {
         let path = sanitize_input(&program.path);
         let title = format!("this scenario is from a bundle and would start the program `{path}`");
-        let help = "review `program`, `args` and `env` in this file, then pass `--allow-programs`";
+        let help = "review `protocol` in this file, then pass `--allow-programs`";
         cx.report(Diagnostic::error(Code::S106, span, title).help(help, Vec::new()));
     }
 }

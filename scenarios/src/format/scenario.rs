@@ -421,6 +421,14 @@ pub(super) fn parse_scenario(
             format!("{protocol_name}({protocol_field}: {})", ron.to_line()),
             protocol_name.to_owned(),
         ),
+        // Commands are too long for a headline.
+        Some(ron)
+            if protocol
+                .as_ref()
+                .is_some_and(|it| it.hosting.runs_servers()) =>
+        {
+            (ron.to_line(), protocol_name.to_owned())
+        }
         Some(ron) => (ron.to_line(), ron.to_brief_line()),
         None => Default::default(),
     };

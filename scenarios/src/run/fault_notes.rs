@@ -45,6 +45,7 @@ fn why_not_begun(fault: &FaultSpec, outcome: &SimOutcome) -> String {
 const fn why_no_effect(kind: &FaultKind) -> &'static str {
     match kind {
         FaultKind::Crash { .. }
+        | FaultKind::Kill { .. }
         | FaultKind::Pause { .. }
         | FaultKind::Leave { .. }
         | FaultKind::Churn { .. } => "its target was already down",
@@ -139,6 +140,7 @@ fn why_outside_model(
         | FaultKind::MajorityRing { .. }
         | FaultKind::Isolate { .. } => (FaultFamily::Partitions, None),
         FaultKind::Leave { .. }
+        | FaultKind::Kill { .. }
         | FaultKind::Join { .. }
         | FaultKind::Eavesdrop { .. }
         | FaultKind::Chaos { .. } => {

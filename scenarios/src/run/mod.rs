@@ -212,6 +212,17 @@ pub struct RunDivergence {
     pub fingerprints: [u64; 2],
 }
 
+impl Run {
+    /// Returns the reason why the nodes' program could not be simulated, if that ended the run.
+    #[must_use]
+    pub fn hosting_error(&self) -> Option<&str> {
+        self.panicked
+            .as_ref()
+            .filter(|it| it.is_hosting_error)
+            .map(|it| it.message.as_str())
+    }
+}
+
 /// Runs a scenario and evaluates its assertions.
 #[must_use]
 pub fn run(scenario: &Scenario, options: RunOptions) -> Run {
@@ -327,8 +338,8 @@ fn run_on<'s>(
     if let (Some(sink), Some(trace)) = (deferred_sink, &outcome.trace) {
         trace.write_to(sink);
     }
-    let has_timed_out = panicked.as_ref().is_some_and(|it| it.is_timeout);
-    let divergence = (options.check_determinism && is_reproducible && !has_timed_out)
+    let is_aborted = panicked.as_ref().is_some_and(|it| it.is_hosting_error);
+    let divergence = (options.check_determinism && is_reproducible && !is_aborted)
         .then(|| find_divergence(scenario, level, &outcome))
         .flatten();
     let mut metrics =
@@ -346,7 +357,7 @@ fn run_on<'s>(
         divergence,
     };
     let mut run = evaluation.into_run(scenario, outcome, &options);
-    if !options.skip_explanations && run.divergence.is_none() && !has_timed_out {
+    if !options.skip_explanations && run.divergence.is_none() && !is_aborted {
         explain::explain(scenario, &mut run, is_reproducible);
     }
     run
@@ -483,6 +494,7 @@ impl Evaluation {
         let vacuous = options.strict && faults.iter().any(FaultReport::is_vacuous);
         let verdict = match (&divergence, &panicked) {
             (Some(_), _) => Verdict::Nondeterministic,
+            (None, Some(it)) if it.is_hosting_error => Verdict::Inconclusive,
             (None, Some(_)) => Verdict::Panicked,
             (None, None) if vacuous => {
                 assertions::verdict(scenario, &assertions).max(Verdict::Inconclusive)

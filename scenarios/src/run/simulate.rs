@@ -12,7 +12,7 @@ use engine::sim::{
 };
 use kernel::interposer::SystemInputs;
 use kernel::property::{CheckResult, Moment};
-use kernel::protocol_spec::RealTimeExceeded;
+use kernel::protocol_spec::HostingError;
 use kernel::time::SimDuration;
 
 use super::ExplanationStep;
@@ -100,8 +100,8 @@ pub struct ProtocolPanic {
     pub location: Option<String>,
     /// The events that led to the panic, in causal order.
     pub explanation: Vec<ExplanationStep>,
-    /// Whether the cause is a limit on real time, so that another run would stop at a different event.
-    pub is_timeout: bool,
+    /// Whether the payload was a [`HostingError`], so that the run has no verdict.
+    pub is_hosting_error: bool,
 }
 
 impl ProtocolPanic {
@@ -113,16 +113,16 @@ impl ProtocolPanic {
             message,
             location: None,
             explanation: Vec::new(),
-            is_timeout: false,
+            is_hosting_error: false,
         }
     }
 
     /// Converts a payload that `catch_unwind` caught at the moment `at`.
     #[must_use]
     pub fn from_payload(payload: &(dyn Any + Send), at: Moment) -> ProtocolPanic {
-        if let Some(RealTimeExceeded(message)) = payload.downcast_ref() {
+        if let Some(HostingError(message)) = payload.downcast_ref() {
             return ProtocolPanic {
-                is_timeout: true,
+                is_hosting_error: true,
                 ..ProtocolPanic::new(at, message.clone())
             };
         }

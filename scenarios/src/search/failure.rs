@@ -51,7 +51,7 @@ impl Failure {
         if run.verdict == Verdict::Nondeterministic {
             return vec![Failure::new("determinism", FailureKind::Nondeterminism)];
         }
-        if let Some(panicked) = &run.panicked {
+        if let Some(panicked) = run.panicked.as_ref().filter(|it| !it.is_hosting_error) {
             return vec![Failure::new(
                 "panic",
                 FailureKind::Panic(panicked.location.clone()),

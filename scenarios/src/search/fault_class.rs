@@ -42,11 +42,24 @@ pub enum FaultClass {
     /// A node continues without its volatile state.
     #[display("a restart")]
     Restart,
+    /// The processes of a server are killed.
+    #[display("a killed process")]
+    Kill,
+    /// The machine of a server loses its unsynced writes.
+    #[display("a power loss")]
+    PowerLoss,
 }
 
 impl FaultClass {
-    const fn of(kind: &FaultKind) -> Option<FaultClass> {
-        Some(match kind {
+    /// Returns whether the scenario lists a fault of this class.
+    pub(super) fn occurs_in(self, scenario: &Scenario) -> bool {
+        (0..)
+            .take(scenario.faults.len())
+            .any(|it| FaultClass::of(scenario, it) == Some(self))
+    }
+
+    fn of(scenario: &Scenario, number: u32) -> Option<FaultClass> {
+        Some(match scenario.faults.get(number as usize)?.kind {
             FaultKind::Byzantine { .. } => FaultClass::Byzantine,
             FaultKind::LostWrites { .. }
             | FaultKind::TornWrite { .. }
@@ -57,6 +70,10 @@ impl FaultClass {
             }
             FaultKind::Join { .. } | FaultKind::Leave { .. } | FaultKind::Churn { .. } => {
                 FaultClass::Membership
+            }
+            FaultKind::Kill { .. } => FaultClass::Kill,
+            FaultKind::Crash { .. } if scenario.protocol.hosting.runs_servers() => {
+                FaultClass::PowerLoss
             }
             FaultKind::Crash { .. } => FaultClass::Crash,
             _ => return None,
@@ -74,7 +91,7 @@ enum Weakening {
 
 impl Weakening {
     fn apply(self, scenario: &Scenario, setup: &mut Setup) {
-        let class = |number: u32| FaultClass::of(&scenario.faults[number as usize].kind);
+        let class = |number: u32| FaultClass::of(scenario, number);
         let crashes = setup
             .faults
             .iter_mut()
@@ -149,7 +166,7 @@ pub(super) fn classify(scenario: &Scenario, run: &Run, failures: &mut [Failure])
 fn classes_in(scenario: &Scenario, run: &Run) -> Vec<FaultClass> {
     let fired = run.faults.iter().filter(|it| it.fired > 0);
     let mut classes: Vec<_> = fired
-        .filter_map(|it| FaultClass::of(&scenario.faults.get(it.number as usize)?.kind))
+        .filter_map(|it| FaultClass::of(scenario, it.number))
         .collect();
     classes.extend((run.metrics.counters.duplicated > 0).then_some(FaultClass::Duplication));
     classes.extend((!scenario.network.checksum).then_some(FaultClass::Corruption));
@@ -161,7 +178,11 @@ fn classes_in(scenario: &Scenario, run: &Run) -> Vec<FaultClass> {
 /// Returns whether a run has `failure` and still needs its classes of fault, so that shrinking cannot turn a rare bug
 /// into a frequent one.
 pub(super) fn fails_for_same_reason(scenario: &Scenario, run: &Run, failure: &Failure) -> bool {
-    if failure.needs.is_empty() || !failure.occurs_in(run) {
+    // Any fault changes the timing of a server, so its failure can appear to need more than it does.
+    if failure.needs.is_empty()
+        || scenario.protocol.hosting.runs_servers()
+        || !failure.occurs_in(run)
+    {
         return failure.occurs_in(run);
     }
     let mut found = [failure.clone()];

@@ -19,6 +19,9 @@ impl Chaos {
     /// Generates the faults of a run.
     pub(super) fn generate(&self, run: u64) -> Perturbation {
         let mut rng = FaultRng::new(run, 2);
+        if let Some(timed) = &self.timed_faults {
+            return timed.generate(&self.families, &mut rng);
+        }
         if self.extended_horizon > self.horizon && rng.below(2) == 0 {
             let mut longer = self.clone();
             longer.horizon = self.extended_horizon;
@@ -460,7 +463,7 @@ fn byzantine(node: NodeSet, behavior: BehaviorSpec) -> FaultDefinition {
 }
 
 /// Returns the uniform distribution from zero to `max`.
-const fn up_to(max: SimDuration) -> Delay {
+pub(super) const fn up_to(max: SimDuration) -> Delay {
     let min = SimDuration::ZERO;
     Delay::Uniform { min, max }
 }

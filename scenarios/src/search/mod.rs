@@ -29,6 +29,7 @@ mod seeds;
 mod settings;
 mod shrink;
 mod storm;
+mod timed_faults;
 
 use std::path::Path;
 

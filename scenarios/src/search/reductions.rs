@@ -46,6 +46,11 @@ enum Edit {
 }
 
 impl Reduction {
+    /// Returns whether this reduction edits a part of the top-level field `name`.
+    pub(super) fn is_within(&self, tree: &RonValue, name: &str) -> bool {
+        matches!((tree, self.path.first()), (RonValue::Struct(_, fields), Some(index)) if fields[*index].0 == name)
+    }
+
     /// Returns a copy of `tree` with this reduction applied.
     pub(super) fn apply(&self, tree: &RonValue) -> RonValue {
         let mut tree = tree.clone();

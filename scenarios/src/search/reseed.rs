@@ -14,6 +14,7 @@ const LONG_RUN_MESSAGES: u64 = 30;
 
 /// The number of alternative seeds to try.
 const SEEDS: u64 = 200;
+const SINGLE_FAULT_SEEDS: u64 = 30;
 
 impl Shrinker<'_> {
     /// Searches for a seed that reproduces the failure of a long run with fewer messages. Tries halving the request
@@ -26,6 +27,27 @@ impl Shrinker<'_> {
         slower
             .chain([tree.clone()])
             .find_map(|candidate| self.find_shorter_run(tree, candidate))
+    }
+
+    /// Searches for a seed with which one of the faults suffices. The others may only have shifted the timing.
+    pub(super) fn with_single_fault(
+        &mut self,
+        tree: &RonValue,
+        stop: SimDuration,
+    ) -> Option<RonValue> {
+        let scenario = self.loader.read(tree).filter(|it| it.faults.len() > 1)?;
+        let faults = (0..scenario.faults.len()).rev().cycle();
+        (0..SINGLE_FAULT_SEEDS)
+            .zip(faults)
+            .find_map(|(seed, kept)| {
+                let mut candidate =
+                    scenario.with_edited_faults(|number, _| number as usize == kept);
+                candidate.set("seed", RonValue::Leaf(seed.to_string()));
+                candidate
+                    .field_mut("stop")?
+                    .set("at", RonValue::text(&stop.to_string()));
+                self.test_candidate(&candidate)
+            })
     }
 
     /// Replaces the link layer with an assumed link, which has no acknowledgments or retransmissions. Returns `None`

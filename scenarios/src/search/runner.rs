@@ -206,7 +206,18 @@ impl Search<'_> {
                         .any(|it| it.subject == name || it.text == name)
             });
         }
+        if let Some(message) = run.hosting_error() {
+            trial.inconclusive = Some(message.to_owned());
+        }
         if scenario.protocol.hosting.is_reproducible() {
+            // A program can have inputs that the simulation does not control.
+            if scenario.protocol.hosting.program.is_some()
+                && !trial.failures.is_empty()
+                && !options.check_determinism
+                && run_without_explanations(scenario, false).fingerprint != run.fingerprint
+            {
+                trial.failures = vec![Failure::new("determinism", FailureKind::Nondeterminism)];
+            }
             classify(scenario, run, &mut trial.failures);
         }
         trial

@@ -181,10 +181,17 @@ pub fn shrink(
     let is_program = scenario.protocol.hosting.program.is_some();
     if is_program {
         shrinker.remove_faults(&mut tree);
+        tree = shrinker
+            .with_single_fault(&tree, scenario.stop.at)
+            .unwrap_or(tree);
         tree = shrinker.stop_after_violation(&tree).unwrap_or(tree);
         shrinker.reduce(&mut tree);
     }
-    if !is_program || !failure.is_liveness() && !shrinker.is_too_long_to_list(&tree) {
+    if !is_program
+        || !failure.is_liveness()
+            && !shrinker.constraints.reduces_only_faults
+            && !shrinker.is_too_long_to_list(&tree)
+    {
         tree = shrinker.shorten_schedule(tree);
     }
     // The reduced scenario may fail earlier.
@@ -199,14 +206,18 @@ pub fn shrink(
     );
     shrinker.show_implicated_settings(&mut tree);
     tree = loader.without_params(tree);
+    let mut failure = failure.clone();
     if let Some(minimized) = loader.read(&tree) {
+        if minimized.protocol.hosting.runs_servers() {
+            failure.needs.retain(|class| class.occurs_in(&minimized));
+        }
         tree = name_fault_targets(tree, &minimized.names);
     }
     MinimizedScenario {
         runs: shrinker.runs,
         deliveries: shrinker.count_deliveries(&tree).unwrap_or_default(),
         is_minimal: !shrinker.is_stopped && shrinker.runs < runs_max,
-        failure: failure.clone(),
+        failure,
         tree: tree.without_defaults(),
         original: scenario.tree(),
     }
@@ -309,7 +320,12 @@ impl Shrinker<'_> {
                 if self.should_stop() {
                     return;
                 }
-                match self.test_candidate(&reduction.apply(tree)) {
+                let is_allowed =
+                    !self.constraints.reduces_only_faults || reduction.is_within(tree, "faults");
+                match is_allowed
+                    .then(|| self.test_candidate(&reduction.apply(tree)))
+                    .flatten()
+                {
                     Some(smaller) => {
                         (*tree, changed) = (smaller, true);
                         // Reductions that were rejected earlier are retried in the next pass.

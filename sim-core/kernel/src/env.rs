@@ -50,11 +50,22 @@ pub struct Env {
     pub slowdown_permille: Option<u32>,
     /// The time that this node's disk takes to complete a sync that starts now. It is zero unless the disk is slow.
     pub sync_latency: SimDuration,
+    /// The faults that have stopped the application on this node.
+    pub kills: Kills,
     /// Whether the node runs in real time or in the replay of a real-time run.
     pub is_real_time: bool,
     /// The lines that the handler has logged. The driver moves them to the trace. The fingerprint covers their number but
     /// not their text.
     pub log: Vec<String>,
+}
+
+/// Counts of the faults that stop a node's application while the node stays up. The node's tick fires when one changes.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Kills {
+    /// The number of faults that have begun.
+    pub begun: u32,
+    /// The number of faults that have ended.
+    pub ended: u32,
 }
 
 /// Counts of how often a node used values that faults can alter.
@@ -102,6 +113,7 @@ impl Env {
             adversary: Adversary::default(),
             slowdown_permille: None,
             sync_latency: SimDuration::ZERO,
+            kills: Kills::default(),
             is_real_time: false,
             log: Vec::new(),
         }

@@ -11,6 +11,7 @@ mod generator;
 mod operation;
 mod outcome;
 mod services;
+mod session;
 mod workload;
 
 use adapter::{Context, Packet, StateMachine, host};
@@ -21,6 +22,7 @@ use crate::message::Message;
 use crate::program::ProgramSettings;
 use clients::{Server, Timer};
 use services::Services;
+pub(crate) use session::Session;
 
 pub use operation::{MaelstromPort, MicroOp, Operation, Request};
 pub use outcome::{Completion, Outcome, Reply};
@@ -78,21 +80,7 @@ impl ProtocolSpec for MaelstromSettings {
     type Links = FairLoss;
 
     fn check(&self, reader: &dyn Reader, request: &Request) {
-        if request.generator.mix.is_some_and(|it| it != self.workload) {
-            reader.error(
-                ErrorKind::Conflict,
-                "workload",
-                "this is not the protocol's workload",
-                format!("expected `{}`", self.workload),
-            );
-        } else if !self.workload.accepts(&request.operation) {
-            let title = format!(
-                "the workload `{:?}` has no operation `{request}`",
-                self.workload
-            );
-            let label = format!("expected {}", self.workload.operations().join(", "));
-            reader.error(ErrorKind::Unsupported, "do", title, label);
-        }
+        self.workload.check(reader, request);
     }
 
     fn fault_assumptions(&self, _: u32) -> FaultAssumptions {

@@ -14,14 +14,16 @@ pub(super) const DEFINITE_ERRORS: [u64; 9] = [1, 10, 11, 12, 14, 20, 21, 22, 30]
 
 /// The end of an operation.
 #[payload]
-#[display("{outcome}")]
+#[display("{outcome} for {operation}")]
 pub struct Completion {
     /// The number of earlier requests to the same incarnation of the node.
     pub index: usize,
     /// The result.
     pub outcome: Outcome,
-    /// The operation that a `FinalRead` stood for.
-    pub final_read: Option<super::Operation>,
+    /// The operation. For a `FinalRead`, it is the actual read.
+    pub operation: super::Operation,
+    /// Whether the request was a `FinalRead`.
+    pub is_final: bool,
 }
 
 /// The result of an operation.

@@ -14,7 +14,7 @@ use std::process::Command;
 use std::time::{Duration, Instant};
 
 use macros::Settings;
-use supervisor::{Clocks, Options, Step, StepEnd, Supervisor};
+use supervisor::{Clocks, Machine, Options, Step, StepEnd, Supervisor};
 
 use pipes::PipedProcess;
 
@@ -61,11 +61,22 @@ impl Process {
             Mode::Library => Kind::Library(PipedProcess::spawn(command, options)?),
             Mode::RealTime => Kind::RealTime(PipedProcess::spawn(command, options)?),
         };
-        Ok(Process {
+        Ok(Process::new(kind, options))
+    }
+
+    pub fn spawn_on(machine: &Machine, command: Command, options: Options) -> io::Result<Process> {
+        Ok(Process::new(
+            Kind::Supervised(Box::new(machine.spawn(command, options)?)),
+            options,
+        ))
+    }
+
+    const fn new(kind: Kind, options: Options) -> Process {
+        Process {
             kind,
             busy_timeout: options.step_timeout,
-            busy: Default::default(),
-        })
+            busy: (0, Duration::ZERO),
+        }
     }
 
     pub const fn is_real_time(&self) -> bool {
@@ -89,7 +100,7 @@ impl Process {
         // One step that was suspended, for example with Ctrl-Z, must not exhaust the limit.
         self.busy.1 += start.elapsed().min(self.busy_timeout / 2);
         if self.busy.1 > self.busy_timeout && matches!(step.end, StepEnd::Idle(_)) {
-            step.end = StepEnd::TimedOut;
+            (step.end, step.unsupported_call) = (StepEnd::TimedOut, None);
         }
         step
     }

@@ -70,7 +70,12 @@ impl PipedProcess {
 
     /// Sends the clocks and the message as one line, and collects the output up to the line `{"wake": DEADLINE}`.
     pub fn step_in_virtual_time(&mut self, clocks: Clocks, message: Option<&str>) -> Step {
-        let (Clocks { monotonic, wall }, message) = (clocks, message.unwrap_or("null"));
+        let (
+            Clocks {
+                monotonic, wall, ..
+            },
+            message,
+        ) = (clocks, message.unwrap_or("null"));
         let line = format!("{{\"time\":{monotonic},\"wall_time\":{wall},\"message\":{message}}}\n");
         // If the program has closed its input, the step ends with its exit or a timeout.
         let _ = self.input.send(line);
@@ -147,6 +152,7 @@ impl PipedProcess {
             stdout,
             stderr,
             end,
+            ..Step::default()
         }
     }
 }

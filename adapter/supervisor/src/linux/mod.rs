@@ -1,27 +1,45 @@
-//! The scheduler, which runs one thread at a time and tracks the creation and exit of threads and processes.
+//! The scheduler, which runs one thread at a time.
+
+#![allow(non_upper_case_globals)] // `libc` spells system call numbers like `SYS_read`.
 
 mod affinity;
+mod filter;
+mod futex;
+mod io;
+mod machine;
+mod processes;
+mod signals;
+mod spin;
 mod sys;
 mod system_calls;
+mod thread;
+mod time;
 mod watchdog;
 
 use std::collections::VecDeque;
 use std::fs::File;
-use std::io::{self, Read, Write};
+use std::io::{Error, PipeReader, Read, Result, Write, pipe};
+use std::os::unix::fs::MetadataExt;
 use std::os::unix::process::{CommandExt, ExitStatusExt};
 use std::process::{Command, ExitStatus};
 use std::rc::Rc;
 use std::sync::LazyLock;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use rand_chacha::ChaCha8Rng;
-use rand_chacha::rand_core::{Rng, SeedableRng};
+use rand_chacha::rand_core::SeedableRng;
 
 use crate::{Clocks, Options, Step, StepEnd};
 use affinity::{PinnedThread, pin_thread};
-use sys::{PidFd, Tid};
+pub use machine::Machine;
+use sys::Tid;
+use system_calls::{Rejections, SPIN_PAUSE};
+use thread::{Process, State, Thread};
 use watchdog::Watchdog;
 
+/// A step ends when clock reads have taken this many nanoseconds, even if threads keep waking each other.
+const LEAD_MAX: u64 = 10_000_000;
 /// Timers that expire within this many nanoseconds fire in the current step. Go's runtime sleeps for 20 µs several times
 /// per message, and each of these sleeps would otherwise be an event.
 const LOOKAHEAD: u64 = 200_000;
@@ -47,10 +65,12 @@ pub fn is_available() -> bool {
 }
 
 /// A supervised program with all its threads and child processes. Dropping it kills them.
-#[derive(Debug)]
 pub struct Supervisor {
     options: Options,
-    /// The first process, which leads the process group.
+    machine: Option<Machine>,
+    /// The process group, which no process can leave.
+    group: Tid,
+    /// The first process.
     leader: Tid,
     /// The threads in round-robin order.
     threads: VecDeque<Thread>,
@@ -58,8 +78,7 @@ pub struct Supervisor {
     unreported_threads: Vec<Tid>,
     /// Processes that have exited, but that their parent may not have waited for.
     zombies: Vec<Rc<Process>>,
-    /// Processes that may have a pending signal.
-    signaled: Vec<Tid>,
+    timers: Vec<time::Timer>,
     next_virtual_pid: u64,
     exit_status: Option<ExitStatus>,
     /// The monotonic clock in nanoseconds. It can be slightly ahead of the caller's clock.
@@ -70,55 +89,44 @@ pub struct Supervisor {
     stdin: File,
     /// Input that does not fit in the pipe yet.
     pending_input: VecDeque<u8>,
-    /// The pipes for standard output and standard error, with the bytes of the current step.
-    outputs: [(File, Vec<u8>); 2],
-    output_identities: [Option<(u64, u64)>; 2],
+    /// Standard output and standard error.
+    outputs: [Output; 2],
+    sync_delay: u64,
+    syncs: u64,
+    rejections: Rejections,
+    /// The system call in which the watchdog last found the running thread.
+    blocking_call: Option<String>,
     watchdog: Option<Watchdog>,
     /// Also makes this type `!Send`, because only the thread that started a program can trace it.
     _pinned: Rc<PinnedThread>,
 }
 
-#[derive(Debug)]
-struct Process {
-    id: Tid,
-    virtual_id: u64,
-    parent: Option<Tid>,
-    descriptors: PidFd,
+struct Output {
+    pipe: File,
+    /// The device and the inode of the pipe.
+    identity: (u64, u64),
+    /// The bytes of the current step.
+    bytes: Vec<u8>,
 }
 
-#[derive(Debug)]
-struct Thread {
-    id: Tid,
-    process: Rc<Process>,
-    state: State,
-    /// The time at which the wait times out.
-    deadline: Option<u64>,
-    /// The number of consecutive system calls that made no progress, such as clock reads.
-    idle_calls: u32,
-}
+impl Output {
+    fn new(pipe: PipeReader) -> Result<Output> {
+        let pipe = sys::nonblocking(pipe);
+        let metadata = pipe.metadata()?;
+        Ok(Output {
+            pipe,
+            identity: (metadata.dev(), metadata.ino()),
+            bytes: Vec::new(),
+        })
+    }
 
-/// The reason why a thread is not running. A waiting thread is stopped at the entry of its system call.
-#[derive(Debug)]
-enum State {
-    Ready,
-    /// The thread waits for its deadline, after which its call returns 0.
-    Sleeping,
-    /// The thread has been spinning. It continues at its deadline.
-    Throttled,
-    /// The thread waits on the futex at this address, which had this value.
-    Futex(u64, Vec<u8>),
-    /// The thread waits for events on files. A timeout writes the listed bytes to the listed addresses.
-    Polling(Vec<(File, i16)>, Vec<(u64, Vec<u8>)>),
-    /// The thread waits until a pipe has room. Its write is then handled again.
-    Writing(Vec<(File, i16)>),
-    /// The thread waits for a signal that is not in this mask.
-    Suspended(u64),
-    /// The thread waits for this child, or any child, to exit.
-    Reaping(Option<Tid>),
-    /// The thread is suspended until the child of its `vfork` calls `exec` or exits.
-    Vforking(Tid),
-    /// The thread has called `exit_group`, or is the first thread and has called `exit`.
-    Exiting,
+    /// Returns the bytes of the current step, including those from calls that are not emulated.
+    fn take(&mut self) -> Vec<u8> {
+        // The call fails with `WouldBlock` after it has appended all available bytes. `take` avoids the two system
+        // calls with which a `File` estimates its size.
+        let _ = (&self.pipe).take(u64::MAX).read_to_end(&mut self.bytes);
+        std::mem::take(&mut self.bytes)
+    }
 }
 
 impl Supervisor {
@@ -126,20 +134,41 @@ impl Supervisor {
     ///
     /// # Errors
     /// Fails if the program cannot be executed or traced.
-    pub fn spawn(mut command: Command, options: Options) -> io::Result<Supervisor> {
+    pub fn spawn(command: Command, options: Options) -> Result<Supervisor> {
+        Supervisor::start(command, options, None)
+    }
+
+    fn start(
+        mut command: Command,
+        options: Options,
+        machine: Option<Machine>,
+    ) -> Result<Supervisor> {
         let pinned = pin_thread();
-        let (input, output, errors) = (io::pipe()?, io::pipe()?, io::pipe()?);
+        let (input, output, errors) = (pipe()?, pipe()?, pipe()?);
+        let outputs = [Output::new(output.0)?, Output::new(errors.0)?];
         command.stdin(input.0).stdout(output.1).stderr(errors.1);
-        sys::trace_on_exec(command.process_group(0), system_calls::filter());
-        let leader = Tid(command.spawn()?.id().cast_signed());
-        let outputs = [output.0, errors.0].map(sys::nonblocking);
+        sys::trace_on_exec(command.process_group(0));
+        let (group, leader) = sys::while_forking(|| {
+            let mut child = command.spawn()?;
+            if machine.is_some() {
+                child.wait()?;
+            }
+            let group = Tid(child.id().cast_signed());
+            Result::Ok((group, sys::wait(group).ok_or_else(Error::last_os_error)?.0))
+        })?;
         let mut supervisor = Supervisor {
+            rejections: machine
+                .as_ref()
+                .map(Machine::rejections)
+                .unwrap_or_default(),
             options,
+            machine,
+            group,
             leader,
             threads: VecDeque::new(),
             unreported_threads: Vec::new(),
             zombies: Vec::new(),
-            signaled: Vec::new(),
+            timers: Vec::new(),
             next_virtual_pid: FIRST_VIRTUAL_PID + u64::from(options.instance) * PIDS_PER_INSTANCE,
             exit_status: None,
             now: 0,
@@ -147,19 +176,24 @@ impl Supervisor {
             entropy: ChaCha8Rng::seed_from_u64(options.seed),
             stdin: sys::nonblocking(input.1),
             pending_input: VecDeque::new(),
-            output_identities: outputs.each_ref().map(system_calls::identity),
-            outputs: outputs.map(|pipe| (pipe, Vec::new())),
+            outputs,
+            sync_delay: 0,
+            syncs: 0,
+            blocking_call: None,
             watchdog: None,
             _pinned: pinned,
         };
-        supervisor.watchdog = Some(Watchdog::new(leader, options.step_timeout)?);
-        sys::wait(leader);
+        supervisor.watchdog = Some(Watchdog::new(group, options.step_timeout)?);
         leader.trace_descendants();
         let process = supervisor.new_process(leader, None);
         let process = process.filter(|process| process.descriptors.file(0).is_some());
-        let process = process.ok_or_else(io::Error::last_os_error)?;
-        supervisor.add_thread(leader, process);
-        supervisor.patch_auxiliary_vector(leader);
+        let mut thread = Thread::new(
+            leader,
+            process.ok_or_else(|| Error::other("`pidfd_getfd` is unavailable"))?,
+        );
+        thread.before_start(|it| filter::install(it, supervisor.machine.is_some()))?;
+        supervisor.on_exec(&mut thread);
+        supervisor.threads.push_back(thread);
         Ok(supervisor)
     }
 
@@ -167,18 +201,24 @@ impl Supervisor {
     pub fn step(&mut self, clocks: Clocks, input: &[u8]) -> Step {
         self.now = self.now.max(clocks.monotonic);
         self.wall_offset = clocks.wall.wrapping_sub(clocks.monotonic);
+        self.sync_delay = clocks.sync_delay;
         self.pending_input.extend(input);
         self.watchdog.iter().for_each(Watchdog::start);
         let mut end = self.run_until_idle(clocks.monotonic.saturating_add(LOOKAHEAD));
         if self.watchdog.iter().any(Watchdog::stop) {
             end = StepEnd::TimedOut;
         }
-        self.drain_pipes();
-        let [stdout, stderr] = [0, 1].map(|stream| std::mem::take(&mut self.outputs[stream].1));
+        let [stdout, stderr] = self.outputs.each_mut().map(Output::take);
         Step {
             stdout,
             stderr,
             end,
+            syncs: std::mem::take(&mut self.syncs),
+            unsupported_call: match end {
+                StepEnd::TimedOut => self.blocking_call.take(),
+                StepEnd::Exited(_) => self.fatal_rejection(),
+                _ => None,
+            },
         }
     }
 
@@ -194,85 +234,133 @@ impl Supervisor {
                 let written = self.stdin.write(self.pending_input.make_contiguous());
                 self.pending_input.drain(..written.unwrap_or(0));
             }
-            let runnable = (0..self.threads.len()).find(|index| self.try_wake(*index));
-            let runnable = runnable.or_else(|| self.find_interrupted());
-            if let Some(mut thread) = runnable.and_then(|index| self.threads.remove(index)) {
-                let is_writing = matches!(thread.state, State::Writing(_));
-                (thread.state, thread.deadline) = (State::Ready, None);
-                match is_writing && !self.on_system_call(&mut thread) {
-                    true => self.threads.push_back(thread),
-                    false => self.run(thread),
-                }
+            if self.now.saturating_sub(horizon) > LEAD_MAX {
+                self.pump();
+                return StepEnd::Idle(Some(self.now));
+            }
+            self.fire_timers();
+            if self.run_next() || self.pump() {
                 continue;
             }
-            match self.threads.iter().filter_map(|it| it.deadline).min() {
+            let deadlines = self.threads.iter().filter_map(|it| it.wait.deadline);
+            match deadlines
+                .chain(self.timers.iter().filter_map(|it| it.deadline))
+                .min()
+            {
                 Some(deadline) if deadline <= horizon => self.now = deadline,
                 deadline => return StepEnd::Idle(deadline),
             }
         }
     }
 
-    /// Returns whether a thread can run. If its wait has timed out, sets the result of its system call.
-    fn try_wake(&self, index: usize) -> bool {
-        let thread = &self.threads[index];
-        let has_expired = thread.deadline.is_some_and(|deadline| deadline <= self.now);
-        let result = match &thread.state {
-            State::Ready => return true,
-            State::Throttled => return has_expired,
-            State::Reaping(child) => return self.can_reap(thread.process.id, *child),
-            State::Polling(files, _) | State::Writing(files) if sys::is_any_ready(files) => {
-                return true;
-            }
-            _ if !has_expired => return false,
-            State::Polling(_, timeout_writes) => {
-                for (address, bytes) in timeout_writes {
-                    thread.id.write(*address, bytes);
-                }
-                0
-            }
-            State::Futex(..) => -libc::ETIMEDOUT,
-            _ => 0,
+    fn pump(&self) -> bool {
+        self.machine.as_ref().is_some_and(|it| it.network().pump())
+    }
+
+    /// Runs the first thread that can continue. Returns `false` if there is none.
+    fn run_next(&mut self) -> bool {
+        let woken = (0..self.threads.len()).find_map(|index| Some((index, self.try_wake(index)?)));
+        let Some((index, wakeup)) = woken else {
+            return false;
         };
-        system_calls::skip(thread.id, thread.id.registers(), result.into());
+        let Some(mut thread) = self.threads.remove(index) else {
+            return false;
+        };
+        let (state, wait) = (
+            std::mem::replace(&mut thread.state, State::Ready),
+            std::mem::take(&mut thread.wait),
+        );
+        let retries = wakeup == Wakeup::Event && matches!(state, State::Retrying(..));
+        let is_spinning = matches!(state, State::Spinning);
+        if wakeup == Wakeup::Timeout {
+            self.time_out(&mut thread, &state);
+        }
+        if let Some(((address, unit), deadline)) = wait.remainder.zip(wait.deadline)
+            && (wakeup == Wakeup::Signal || matches!(state, State::Polling(..)))
+        {
+            if wakeup == Wakeup::Event {
+                thread.execute();
+            }
+            time::write_time(thread.id, address, deadline.saturating_sub(self.now), unit);
+        }
+        // The program must hold the only references to its files.
+        drop(state);
+        // This thread may end the loops of others. The pause keeps two spinning threads from stopping the clock.
+        for other in self
+            .threads
+            .iter_mut()
+            .filter(|it| matches!(it.state, State::Spinning))
+        {
+            other
+                .wait
+                .deadline
+                .get_or_insert(self.now + if is_spinning { SPIN_PAUSE } else { 0 });
+        }
+        match retries && !self.on_system_call(&mut thread) {
+            true => self.threads.push_back(thread),
+            false => self.run(thread, is_spinning),
+        }
         true
     }
 
-    /// Returns the index of a waiting thread that has a signal to handle. The kernel interrupts its call immediately.
-    fn find_interrupted(&mut self) -> Option<usize> {
-        let index = self.threads.iter().position(|thread| {
-            let mask = match thread.state {
-                State::Suspended(mask) => Some(mask),
-                State::Sleeping | State::Futex(..) | State::Polling(..) | State::Reaping(_) => None,
-                _ => return false,
-            };
-            self.signaled.contains(&thread.process.id) && has_signal(thread.id, mask)
-        });
-        if index.is_none() {
-            self.signaled.clear();
+    fn try_wake(&mut self, index: usize) -> Option<Wakeup> {
+        let thread = &self.threads[index];
+        if matches!(thread.state, State::Reaping(child) if self.can_reap(thread.process.id, child))
+        {
+            return Some(Wakeup::Event);
         }
-        index
+        let thread = &mut self.threads[index];
+        if signals::interrupt(thread) {
+            return Some(Wakeup::Signal);
+        }
+        match &thread.state {
+            State::Ready => Some(Wakeup::Event),
+            State::Polling(files, _) if io::is_any_ready(files) => Some(Wakeup::Event),
+            State::Retrying(file, events) if file.is_ready(*events) => Some(Wakeup::Event),
+            _ => (thread.wait.deadline? <= self.now).then_some(Wakeup::Timeout),
+        }
     }
 
-    /// Returns whether `parent` can wait for `child`, or for any child, without blocking.
-    fn can_reap(&self, parent: Tid, child: Option<Tid>) -> bool {
-        let is_match =
-            |it: &Process| it.parent == Some(parent) && child.is_none_or(|id| id == it.id);
-        self.zombies
-            .iter()
-            .any(|it| is_match(it) && it.id.signal(0))
-            || !self.threads.iter().any(|it| is_match(&it.process))
+    /// Completes a call that has reached its deadline.
+    fn time_out(&self, thread: &mut Thread, state: &State) {
+        let result = match state {
+            State::Throttled | State::Spinning => return,
+            State::Polling(_, writes) => {
+                writes
+                    .iter()
+                    .for_each(|(address, bytes)| thread.id.write(*address, bytes));
+                0
+            }
+            State::Syncing(inode, end) => {
+                self.machine
+                    .iter()
+                    .for_each(|it| it.cache().sync(*inode, *end));
+                0
+            }
+            State::Futex(..) => -libc::ETIMEDOUT,
+            State::Retrying(..) if thread.transferred > 0 => {
+                std::mem::take(&mut thread.transferred) as i32
+            }
+            State::Retrying(..) if thread.call().0 == libc::SYS_connect => -libc::EINPROGRESS,
+            State::Retrying(..) | State::Suspended(_) => -libc::EAGAIN,
+            _ => 0,
+        };
+        thread.set_result(result.into());
     }
 
     /// Runs a thread until it blocks, yields or exits.
-    fn run(&mut self, mut thread: Thread) {
+    fn run(&mut self, mut thread: Thread, mut is_spinning: bool) {
         let mut signal = 0;
-        loop {
-            thread.id.resume(std::mem::take(&mut signal));
-            let Some(status) = self.wait_for_stop(&mut thread) else {
-                return;
-            };
-            let continues = match status.into_raw() >> 16 {
-                libc::PTRACE_EVENT_SECCOMP => self.on_system_call(&mut thread),
+        while let Some(stop) = self.resume(
+            &mut thread,
+            std::mem::take(&mut signal),
+            std::mem::take(&mut is_spinning),
+        ) {
+            let continues = match stop.into_raw() >> 16 {
+                libc::PTRACE_EVENT_SECCOMP => {
+                    *thread.registers = thread.id.registers();
+                    self.on_system_call(&mut thread)
+                }
                 libc::PTRACE_EVENT_CLONE | libc::PTRACE_EVENT_FORK => {
                     self.on_clone(&thread);
                     true
@@ -282,207 +370,91 @@ impl Supervisor {
                     false
                 }
                 libc::PTRACE_EVENT_EXEC => {
-                    self.threads.retain(|it| it.process.id != thread.id);
-                    self.resume_vfork_parent(thread.id);
-                    self.patch_auxiliary_vector(thread.id);
+                    thread.execute();
+                    self.on_exec(&mut thread);
                     true
                 }
+                _ if matches!(thread.state, State::Spinning) => false,
                 _ => {
-                    signal = status.stopped_signal().unwrap_or(0);
-                    if signal == libc::SIGSEGV && self.emulate_rdtsc(thread.id) {
-                        signal = 0;
-                    }
+                    signal = stop
+                        .stopped_signal()
+                        .filter(|it| *it != libc::SIGSEGV || !self.emulate_rdtsc(thread.id))
+                        .unwrap_or(0);
                     true
                 }
             };
             if !continues || self.has_too_much_output() {
+                self.blocking_call = None;
                 return self.threads.push_back(thread);
             }
         }
     }
 
-    /// Waits until the running thread stops. Returns `None` if it has exited.
-    fn wait_for_stop(&mut self, thread: &mut Thread) -> Option<ExitStatus> {
-        loop {
-            let (id, status) = self.wait()?;
-            // A thread that calls `exec` takes the ID of its process.
-            if id == thread.id || status.into_raw() >> 16 == libc::PTRACE_EVENT_EXEC {
-                thread.id = id;
-                if status.stopped_signal().is_none() {
-                    let ends_process =
-                        matches!(thread.state, State::Exiting) || status.signal().is_some();
-                    self.on_exit(thread, status);
-                    // The order in which the other threads exit must not influence the schedule.
-                    while ends_process
-                        && self
-                            .threads
-                            .iter()
-                            .any(|it| it.process.id == thread.process.id)
-                    {
-                        self.wait()?;
-                    }
-                    return None;
-                }
-                return Some(status);
-            }
-            if status.stopped_signal().is_some() {
-                self.unreported_threads.push(id);
-            }
+    /// Lets a thread execute until it stops or is found to be spinning. Returns `None` if it has exited.
+    fn resume(
+        &mut self,
+        thread: &mut Thread,
+        mut signal: i32,
+        mut may_spin: bool,
+    ) -> Option<ExitStatus> {
+        let vdso = thread.process.vdso.borrow().clone();
+        let clocks = vdso.as_ref().map(|it| it.clocks());
+        if let Some(clocks) = clocks {
+            clocks.now.store(self.now, Relaxed);
+            clocks.wall_offset.store(self.wall_offset, Relaxed);
         }
-    }
-
-    /// Waits for the next stop or exit, and handles the exit of a thread that is not running.
-    fn wait(&mut self) -> Option<(Tid, ExitStatus)> {
-        let Some((id, status)) = sys::wait(self.leader) else {
-            self.exit_status
-                .get_or_insert(ExitStatus::from_raw(libc::SIGKILL));
-            return None;
+        self.watchdog
+            .iter()
+            .for_each(|it| it.set_running(Some(thread.id)));
+        let stop = loop {
+            if may_spin && self.has_threads(thread.process.id) {
+                let Err(pending) = spin::find_cycle(thread) else {
+                    thread.state = State::Spinning;
+                    break Some(ExitStatus::default());
+                };
+                signal = pending;
+            }
+            thread.id.resume(std::mem::take(&mut signal));
+            let stop = self.wait_for_stop(thread);
+            if stop.and_then(|it| it.stopped_signal()) != Some(libc::SIGSTOP) {
+                break stop;
+            }
+            self.blocking_call = thread
+                .id
+                .registers()
+                .orig_rax
+                .try_into()
+                .ok()
+                .map(filter::name);
+            may_spin = true;
         };
-        if status.stopped_signal().is_none()
-            && let Some(index) = self.threads.iter().position(|it| it.id == id)
-            && let Some(thread) = self.threads.remove(index)
-        {
-            self.on_exit(&thread, status);
-        }
-        Some((id, status))
-    }
-
-    fn on_exit(&mut self, thread: &Thread, status: ExitStatus) {
-        if thread.id == self.leader {
-            self.exit_status = Some(status);
-        } else if thread.id == thread.process.id {
-            self.resume_vfork_parent(thread.id);
-            self.zombies.retain(|it| it.id.signal(0));
-            self.zombies.push(Rc::clone(&thread.process));
-            self.signaled.extend(thread.process.parent);
-        } else {
-            // The kernel has cleared the futex on which other threads join this one (`CLONE_CHILD_CLEARTID`).
-            self.wake_futex_waiters(usize::MAX, |waiter, address, value| {
-                waiter.id.read(address, value.len()) != value
-            });
-        }
-    }
-
-    /// Adds the thread or process that `parent` has created, and returns its ID.
-    fn on_clone(&mut self, parent: &Thread) -> Tid {
-        let child = parent.id.event_subject();
-        while !self.unreported_threads.contains(&child) {
-            match self.wait() {
-                Some((id, status)) if status.stopped_signal().is_some() => {
-                    self.unreported_threads.push(id)
-                }
-                // Only the watchdog or another process can have killed a thread.
-                _ => return child,
-            }
-        }
-        self.unreported_threads.retain(|id| *id != child);
-        let process = self.new_process(child, Some(parent.process.id));
-        self.add_thread(child, process.unwrap_or_else(|| Rc::clone(&parent.process)));
-        child
-    }
-
-    /// Returns a new process, or `None` if `id` is a thread of an existing one.
-    fn new_process(&mut self, id: Tid, parent: Option<Tid>) -> Option<Rc<Process>> {
-        let descriptors = PidFd::open(id)?;
-        self.next_virtual_pid += 1;
-        Some(Rc::new(Process {
-            id,
-            virtual_id: self.next_virtual_pid,
-            parent,
-            descriptors,
-        }))
-    }
-
-    fn add_thread(&mut self, id: Tid, process: Rc<Process>) {
-        self.threads.push_back(Thread {
-            id,
-            process,
-            state: State::Ready,
-            deadline: None,
-            idle_calls: 0,
-        });
-    }
-
-    fn resume_vfork_parent(&mut self, child: Tid) {
-        for thread in &mut self.threads {
-            if matches!(thread.state, State::Vforking(id) if id == child) {
-                thread.state = State::Ready;
-            }
-        }
-    }
-
-    /// Hides the vDSO from a new program, so that reading a clock is a system call, and seeds its `AT_RANDOM` bytes.
-    fn patch_auxiliary_vector(&mut self, thread: Tid) {
-        // The stack holds `argc`, the arguments, a null pointer, the environment, a null pointer and the vector.
-        let stack = thread.registers().rsp;
-        let mut address = stack + 8 * (thread.read_word(stack) + 2);
-        while thread.read_word(address) != 0 {
-            address += 8;
-        }
-        for entry in (address + 8..).step_by(16) {
-            match thread.read_word(entry) {
-                libc::AT_NULL => return,
-                libc::AT_SYSINFO_EHDR => thread.write(entry, &libc::AT_IGNORE.to_ne_bytes()),
-                libc::AT_RANDOM => self.write_entropy(thread, thread.read_word(entry + 8), 16),
-                _ => (),
-            }
-        }
-    }
-
-    fn write_entropy(&mut self, thread: Tid, address: u64, length: usize) {
-        let mut bytes = vec![0; length];
-        self.entropy.fill_bytes(&mut bytes);
-        thread.write(address, &bytes);
-    }
-
-    /// Emulates a faulting `rdtsc` or `rdtscp` with a counter of 1 GHz. Returns `false` for any other instruction.
-    fn emulate_rdtsc(&mut self, thread: Tid) -> bool {
-        let mut registers = thread.registers();
-        match thread.read(registers.rip, 3)[..] {
-            [0x0f, 0x31, _] => registers.rip += 2,
-            [0x0f, 0x01, 0xf9] => (registers.rip, registers.rcx) = (registers.rip + 3, 0),
-            _ => return false,
-        }
-        let count = self.read_clock(libc::CLOCK_MONOTONIC);
-        (registers.rax, registers.rdx) = (count & u64::from(u32::MAX), count >> 32);
-        thread.set_registers(&registers);
-        true
-    }
-
-    /// Collects the output that the program wrote with calls that are not emulated.
-    fn drain_pipes(&mut self) {
-        for (pipe, bytes) in &mut self.outputs {
-            // The call fails with `WouldBlock` after it has appended all available bytes. `take` avoids the two system
-            // calls with which a `File` estimates its size.
-            let _ = pipe.take(u64::MAX).read_to_end(bytes);
-        }
+        self.watchdog.iter().for_each(|it| it.set_running(None));
+        self.now = clocks.map_or(self.now, |it| it.now.load(Relaxed));
+        stop
     }
 
     fn has_too_much_output(&self) -> bool {
-        self.outputs[0].1.len() + self.outputs[1].1.len() > self.options.output_limit
+        self.outputs[0].bytes.len() + self.outputs[1].bytes.len() > self.options.output_limit
     }
 }
 
-/// Returns whether a thread has a pending signal with an effect. `mask` replaces its mask of blocked signals.
-fn has_signal(thread: Tid, mask: Option<u64>) -> bool {
-    let status = std::fs::read_to_string(format!("/proc/{}/status", thread.0)).unwrap_or_default();
-    let set = |name: &str| {
-        let text = status.lines().find_map(|line| line.strip_prefix(name));
-        text.and_then(|text| u64::from_str_radix(text.trim(), 16).ok())
-            .unwrap_or(0)
-    };
-    let harmless = [libc::SIGCHLD, libc::SIGCONT, libc::SIGURG, libc::SIGWINCH]
-        .map(|signal| 1 << (signal - 1));
-    let ignored = set("SigIgn:") | harmless.iter().sum::<u64>() & !set("SigCgt:");
-    (set("SigPnd:") | set("ShdPnd:")) & !ignored & !mask.unwrap_or_else(|| set("SigBlk:")) != 0
+/// The reason why a wait ends.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Wakeup {
+    Event,
+    Signal,
+    Timeout,
 }
 
 impl Drop for Supervisor {
     fn drop(&mut self) {
         // If every process has been reaped, the ID of the group may have been reused.
         if self.exit_status.is_none() || !self.threads.is_empty() {
-            self.leader.kill_group();
-            while sys::wait(self.leader).is_some() {}
+            self.group.kill_group();
+            while sys::wait(self.group).is_some() {}
         }
+        // The machine closes the program's connections.
+        self.threads.clear();
+        while self.pump() {}
     }
 }

@@ -22,7 +22,7 @@ pub struct CheckArgs {
     /// Instead of searching, shrink the failure of a saved run [default: latest]
     #[arg(long, value_name = "RUN", num_args = 0..=1, default_missing_value = "latest")]
     #[arg(conflicts_with_all = ["files", "OverrideArgs", "seeds", "long", "max_inconclusive", "first", "only", "chaos"])]
-    #[arg(conflicts_with_all = ["faulty", "vary_settings", "shard", "jobs", "json", "CiArgs"])]
+    #[arg(conflicts_with_all = ["faulty", "vary_settings", "check_determinism", "shard", "jobs", "json", "CiArgs"])]
     pub shrink: Option<String>,
     /// Number of runs per scenario, or a range of seeds such as `1001..=5000`
     #[arg(long, value_name = "N", default_value = "1000", value_parser = parse_seeds)]
@@ -54,6 +54,9 @@ pub struct CheckArgs {
     /// Implies `--chaos`.
     #[arg(long)]
     pub vary_settings: bool,
+    /// Execute every run twice and compare the results, instead of only the first run
+    #[arg(long)]
+    pub check_determinism: bool,
     /// Run one shard of the search: `3/8`, or `auto` to detect it from Slurm, HyperQueue, Kubernetes, PBS, Grid Engine
     /// or MPI
     #[arg(long, value_name = "I/N|auto")]

@@ -186,6 +186,9 @@ impl ScenarioCheck<'_> {
         require_reproducible(scenario)?;
         let chaos = self.chaos.as_ref();
         let mut chaos = chaos.map(|chaos| Chaos::new(scenario, chaos));
+        if let Some(message) = chaos.as_mut().and_then(|it| it.hosting_error.take()) {
+            return Err(Error::usage(format!("{}: {message}", scenario.name)));
+        }
         if self.args.vary_settings {
             chaos = chaos.map(Chaos::vary_settings);
             let (name, settings) = (&scenario.name, scenario.varied_settings().join(", "));
@@ -358,24 +361,34 @@ impl ScenarioCheck<'_> {
             }
             interrupt::poll()
         };
-        let skipped = search.run(runs, self.jobs(), &should_continue, &mut |trial| {
-            has_result.store(true, Ordering::Relaxed);
-            let run = trial.seed - self.seed_of(0);
-            for failure in &trial.failures {
-                if reported.insert(failure.property.clone()) {
-                    let property = &failure.property;
-                    progress.suspend(|| {
-                        out.note(format_args!("{name}: run {run} violates {property}"))
-                    });
+        let options = RunOptions {
+            check_determinism: self.args.check_determinism,
+            ..RunOptions::default()
+        };
+        let skipped = search.run_with(
+            &options,
+            runs,
+            self.jobs(),
+            &should_continue,
+            &mut |trial| {
+                has_result.store(true, Ordering::Relaxed);
+                let run = trial.seed - self.seed_of(0);
+                for failure in &trial.failures {
+                    if reported.insert(failure.property.clone()) {
+                        let property = &failure.property;
+                        progress.suspend(|| {
+                            out.note(format_args!("{name}: run {run} violates {property}"))
+                        });
+                    }
                 }
-            }
-            stats.add(run, trial);
-            progress.increment();
-            match stats.failed_runs > 0 && (self.args.first || is_time_up(true)) {
-                true => ControlFlow::Break(()),
-                false => should_continue(),
-            }
-        });
+                stats.add(run, trial);
+                progress.increment();
+                match stats.failed_runs > 0 && (self.args.first || is_time_up(true)) {
+                    true => ControlFlow::Break(()),
+                    false => should_continue(),
+                }
+            },
+        );
         stats.skipped_runs = skipped;
         progress.finish();
         stats

@@ -78,6 +78,12 @@ pub fn run(out: Console, registry: &Registry, args: &UdpRunArgs) -> Result<Exit,
     let has_scenarios = !planned.is_empty();
     let mut selected = Vec::new();
     for planned in planned {
+        if planned.scenario.protocol.hosting.runs_servers() {
+            return Err(Error::usage(format!(
+                "{}: servers run only in a simulation; use `run`",
+                planned.scenario.name
+            )));
+        }
         let nodes = planned.scenario.nodes;
         if args.processes && nodes > NODES_MAX {
             out.note(format_args!(

@@ -96,6 +96,13 @@ fn fault(scenario: &Scenario, trace: &Trace, event: &TraceEvent, number: u32) ->
     let name = kind.map_or_else(String::new, FaultKind::display_name);
     let is_partition = kind.is_some_and(|it| it.traits().is_partition);
     match (event.kind, kind) {
+        (Kind::Fault(_), Some(FaultKind::Kill { .. })) => {
+            format!("the processes of node {node} were killed")
+        }
+        (_, Some(FaultKind::Kill { .. })) => format!("the command of node {node} was restarted"),
+        (Kind::Crash(_), _) if scenario.protocol.hosting.runs_servers() => {
+            format!("node {node} lost power")
+        }
         (Kind::Crash(_), _) => match wording.and_then(|it| it.stop_reason) {
             Some(reason) => format!("node {node} stopped because {reason}"),
             None => format!("node {node} crashed"),

@@ -193,6 +193,9 @@ impl Explainer<'_> {
                     "{phrase}, {}",
                     self.outcome(&other)
                 )));
+                if scenario.protocol.hosting.runs_servers() {
+                    continue;
+                }
                 let other = other.trace.unwrap_or_default();
                 // Different latencies change every event, so no single difference is the relevant one.
                 if causes.list.is_empty() {
@@ -241,6 +244,11 @@ impl Explainer<'_> {
                 .flat_map(|it| it.explanation.clone()),
         );
         steps.extend(alternatives);
+        if scenario.protocol.hosting.runs_servers() {
+            steps.push(ExplanationStep::note(
+                "`stormglass trace --kinds log` prints the servers' logs",
+            ));
+        }
         Ok(steps)
     }
 
@@ -433,7 +441,9 @@ impl Explainer<'_> {
     }
 
     fn describe_events(&self, trace: &Trace, mut selection: Selection<'_>) -> Vec<ExplanationStep> {
-        selection.add_history();
+        if !self.scenario.protocol.hosting.runs_servers() {
+            selection.add_history();
+        }
         let step = |(id, count): (u64, usize)| {
             let event = trace.get(id)?;
             let fields = event.kind.fields();

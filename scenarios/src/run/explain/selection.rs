@@ -168,6 +168,10 @@ impl<'a> Selection<'a> {
             events: BTreeMap::new(),
             counted_by: BTreeMap::new(),
         };
+        if scenario.protocol.hosting.runs_servers() {
+            selection.add_visible_events();
+            return selection;
+        }
         selection.add_chain(focus.event, 8);
         for event in selection.other_operations() {
             selection.add_chain(event, 3);
@@ -184,6 +188,28 @@ impl<'a> Selection<'a> {
         let is_warning = |it: &&TraceEvent| matches!(it.kind, Kind::Mark(name) if scenario.protocol.entry.warning_mark(trace.string(name)).is_some());
         selection.add_distinct(past.iter().filter(is_warning), 1, 2);
         selection
+    }
+
+    /// Adds the operations, the faults and the lost writes. Opaque packets would explain nothing.
+    fn add_visible_events(&mut self) {
+        let (trace, focus) = (self.trace, self.focus);
+        let operations = focus
+            .related
+            .iter()
+            .chain([&focus.event])
+            .filter_map(|id| trace.get(*id));
+        self.add(operations.filter(|it| matches!(it.kind, Kind::Deliver(_))));
+        let faults = self
+            .past
+            .iter()
+            .filter(|it| it.kind.fields().fault.is_some() && it.kind.fields().msg.is_none());
+        for fault in ends(faults, 6, 6) {
+            self.add(
+                effects(trace, fault)
+                    .filter(|it| matches!(it.kind, Kind::Log(_)))
+                    .chain([fault]),
+            );
+        }
     }
 
     fn add(&mut self, events: impl IntoIterator<Item = &'a TraceEvent>) {

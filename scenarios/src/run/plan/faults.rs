@@ -112,6 +112,7 @@ impl<'a> FaultPlanner<'a> {
                 let processing = sampler(processing);
                 Action::Slow { node, processing }
             }),
+            FaultKind::Kill { node } => self.add_to_nodes(node, list, Action::Kill),
             FaultKind::BrownOut { node, factor } => {
                 #[expect(
                     clippy::cast_possible_truncation,
@@ -471,7 +472,9 @@ impl FaultWording {
         let (mut action, mut end, mut repair) = (name.clone(), "until", None);
         let (mut stop_reason, mut clock_change) = (None, None);
         match kind {
-            FaultKind::Crash { .. } => (end, repair) = ("restarted at", Some("the last restart")),
+            FaultKind::Crash { .. } | FaultKind::Kill { .. } => {
+                (end, repair) = ("restarted at", Some("the last restart"))
+            }
             FaultKind::Join { .. } => repair = Some("the last node joined"),
             FaultKind::Churn { from, until, .. } => {
                 if *from > SimDuration::ZERO {
@@ -592,6 +595,7 @@ pub(super) fn describe_selection(scenario: &Scenario, index: usize) -> String {
         | FaultKind::Churn { node, .. }
         | FaultKind::Pause { node, .. }
         | FaultKind::Slow { node, .. }
+        | FaultKind::Kill { node }
         | FaultKind::BrownOut { node, .. }
         | FaultKind::Omission { node, .. }
         | FaultKind::Byzantine { node, .. }

@@ -35,6 +35,7 @@ const LOG_LINE_CHARS_MAX: usize = 500;
 const HANDLER_VISIBLE_FLAGS: NodeFlags = NodeFlags::CLOCK
     .with(NodeFlags::BYZANTINE)
     .with(NodeFlags::BROWNOUT)
+    .with(NodeFlags::KILLED)
     .with(NodeFlags::DISK);
 
 impl AnyEngine<'_> {
@@ -252,6 +253,19 @@ impl AnyEngine<'_> {
         // A timer that never fires is queued as well, because the queue entry keeps its slot allocated.
         let at = at.unwrap_or(SimTime::from_nanos(u64::MAX));
         self.scheduler.push(at, node, ScheduledEvent::Timer(slot));
+    }
+
+    /// Makes the node's pending tick fire now, as a consequence of the latest event.
+    pub(crate) fn advance_tick(&mut self, node: NodeId) {
+        let is_tick = |slot| self.cluster.describe(ValueRef::Timer(slot)) == ValueInfo::Tick;
+        if let Some((slot, hash)) = self.timers.find(node, is_tick) {
+            let copy = self.cluster.clone_value(ValueRef::Timer(slot)).slot();
+            let cause = EventCause {
+                event: self.event_log.last_event(),
+                depth: 0,
+            };
+            self.arm_timer(node, copy, hash, SimDuration::ZERO, cause);
+        }
     }
 
     fn disarm_timer(&mut self, node: NodeId, slot: u32, hash: u64, cause: EventCause) {

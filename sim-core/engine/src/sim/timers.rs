@@ -113,6 +113,15 @@ impl Timers {
         unlinked_slot.is_some()
     }
 
+    /// Returns the slot and the name hash of an armed timer whose slot satisfies `is_match`.
+    pub(super) fn find(&self, node: NodeId, is_match: impl Fn(u32) -> bool) -> Option<(u32, u64)> {
+        let mut slot = *self.heads.get(node.index())?;
+        while slot != NONE && !is_match(slot) {
+            slot = self.timers[slot as usize].next;
+        }
+        Some((slot, self.timers.get(slot as usize)?.hash))
+    }
+
     /// Cancels all timers of a node.
     pub(super) fn disarm_all(&mut self, node: NodeId) {
         let Some(head) = self.heads.get_mut(node.index()) else {

@@ -35,6 +35,12 @@ impl Hosting {
         }
     }
 
+    /// Returns whether the nodes run [servers](ExternalProgram::is_server).
+    #[must_use]
+    pub fn runs_servers(&self) -> bool {
+        self.program.as_ref().is_some_and(|it| it.is_server)
+    }
+
     /// Returns whether two runs with the same seed are expected to be identical.
     #[must_use]
     pub fn is_reproducible(&self) -> bool {
@@ -51,12 +57,14 @@ pub struct ExternalProgram {
     pub directory: std::path::PathBuf,
     /// Whether the program runs in virtual time. A run in real time cannot be repeated.
     pub is_reproducible: bool,
+    /// Whether the program has its own sockets and files, so that its messages and writes are opaque.
+    pub is_server: bool,
 }
 
-/// The payload of a panic with which a handler reports that it took too much real time. Another run would stop at a
-/// different event, so the run is not repeated.
+/// The payload of a panic with which a handler reports that it cannot run its third-party code, for example because
+/// that code hangs. Such a run has no verdict and is not repeated.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct RealTimeExceeded(pub String);
+pub struct HostingError(pub String);
 
 impl ExternalProgram {
     /// Forbids this process to start the program of any scenario. Call it before reading files from other people.
@@ -72,7 +80,7 @@ impl ExternalProgram {
         match ARE_PROGRAMS_FORBIDDEN.load(Ordering::Relaxed) {
             false => Ok(()),
             true => Err(format!(
-                "repeating this run would start the program {:?}; review `program`, `args` and `env` in its scenario, then pass `--allow-programs`",
+                "repeating this run would start the program {:?}; review `protocol` in its scenario, then pass `--allow-programs`",
                 self.path
             )),
         }

@@ -14,7 +14,7 @@ use super::protocol::Protocol;
 use super::settings::{Reader, Settings, Variation};
 
 pub use faults::{FaultAssumptions, FaultFamily, FaultModel, FaultTolerance};
-pub use hosting::{ExternalProgram, Hosting, RealTimeExceeded};
+pub use hosting::{ExternalProgram, Hosting, HostingError};
 pub use info::{MessageComplexity, MessageCost, ProtocolInfo, Shorthand, Template};
 pub use instrumentation::{Instrumentation, Label, LabeledGraph, LabeledValues, MetricLabels};
 pub use roles::Roles;

@@ -94,7 +94,7 @@ pub fn convergence(history: &History, end: &RunEnd) -> Result<CheckResult, Viola
         .iter()
         .filter(|call| call.operation == Operation::Read);
     let readers: BTreeSet<_> = reads_requested
-        .filter_map(|call| history.live_servers.get(&call.node).copied())
+        .filter_map(|call| history.live_nodes.get(&call.node).copied())
         .collect();
     if readers.is_empty() {
         return Ok(CheckResult::NotExercised);
@@ -141,7 +141,7 @@ pub fn convergence(history: &History, end: &RunEnd) -> Result<CheckResult, Viola
 
 fn check_broadcasts(history: &History, end: &RunEnd) -> Result<(), Violation> {
     let reads: Vec<&Call> = reads(history)
-        .filter(|read| history.live_servers.contains(&read.node))
+        .filter(|read| history.live_nodes.contains(&read.node))
         .collect();
     let mut missed = broadcasts(history).filter_map(|(update, message)| {
         let stale = reads
@@ -216,7 +216,7 @@ fn check_counter(
 pub fn stable_latencies(history: &History) -> (Histogram, u64) {
     let (mut latencies, mut lost) = (Histogram::new(), 0);
     let last_reads: BTreeMap<_, _> = reads(history)
-        .filter(|it| history.live_servers.contains(&it.node))
+        .filter(|it| history.live_nodes.contains(&it.node))
         .map(|it| (it.node, it))
         .collect();
     for (update, message) in broadcasts(history) {

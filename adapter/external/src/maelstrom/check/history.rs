@@ -84,8 +84,8 @@ impl Display for Call {
 pub struct History {
     /// The operations, in the order of their invocations.
     pub calls: Vec<Call>,
-    /// The nodes that run the program and are up.
-    pub live_servers: BTreeSet<NodeId>,
+    /// The nodes that are up.
+    pub live_nodes: BTreeSet<NodeId>,
     /// For each node, the start of its incarnation and the indices of the operations since then.
     incarnations: BTreeMap<NodeId, (SimTime, Vec<usize>)>,
     /// The indices of the completed operations, in the order of their completions.
@@ -93,9 +93,9 @@ pub struct History {
 }
 
 impl History {
-    pub fn new(servers: u32) -> History {
+    pub fn new(nodes: u32) -> History {
         History {
-            live_servers: (0..servers).map(NodeId).collect(),
+            live_nodes: (0..nodes).map(NodeId).collect(),
             ..History::default()
         }
     }
@@ -107,21 +107,17 @@ impl History {
             }
             Observation::Indicated(node, completion) => {
                 self.complete(moment, node, completion.index, completion.outcome.clone());
-                if let Some((read, index)) = completion
-                    .final_read
-                    .as_ref()
-                    .zip(self.completion_order.last())
-                {
-                    self.calls[*index].operation = read.clone();
+                if let Some(index) = self.completion_order.last().filter(|_| completion.is_final) {
+                    self.calls[*index].operation = completion.operation.clone();
                 }
             }
             Observation::Crashed(node)
             | Observation::Omitted(node)
             | Observation::Byzantine(node) => {
-                self.live_servers.remove(&node);
+                self.live_nodes.remove(&node);
             }
             Observation::Recovered(node) => {
-                self.live_servers.insert(node);
+                self.live_nodes.insert(node);
                 self.incarnations.insert(node, (moment.at, Vec::new()));
             }
             _ => (),
@@ -172,6 +168,12 @@ impl History {
                     unread.remove(&key);
                 }
             }
+        }
+        let mut final_reads = self.calls.iter().filter(|it| it.is_final).peekable();
+        if final_reads.peek().is_some() && final_reads.all(|it| it.reply().is_none()) {
+            return CheckResult::Pending(
+                "no final read succeeded, so the nodes may have lost their data".to_owned(),
+            );
         }
         match CheckResult::held(count, noun) {
             CheckResult::Held(text) if !unread.is_empty() => CheckResult::Held(format!(

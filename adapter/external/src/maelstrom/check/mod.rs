@@ -34,11 +34,7 @@ type Check = fn(&History, &RunEnd) -> Result<CheckResult, Violation>;
 pub fn properties() -> Vec<PropertySpec<MaelstromPort>> {
     let spec = |(info, check): (PropertyInfo, Check)| {
         PropertySpec::new(info, move |overlay| {
-            HistoryChecker::new(
-                overlay.nodes() - 1,
-                check,
-                info.kind == PropertyKind::Safety,
-            )
+            HistoryChecker::new(overlay.nodes(), check, info.kind == PropertyKind::Safety)
         })
     };
     checks().into_iter().map(spec).collect()
@@ -176,7 +172,7 @@ pub const METRICS: MetricSpec<MaelstromPort> = MetricSpec {
         )
         .with_windowing(Windowing::WholeRun),
     ],
-    observer: |overlay, _| Box::new(HistoryChecker::new(overlay.nodes() - 1, measure, false)),
+    observer: |overlay, _| Box::new(HistoryChecker::new(overlay.nodes(), measure, false)),
 };
 
 /// Records the history and applies a check to it.
@@ -190,9 +186,9 @@ struct HistoryChecker {
 }
 
 impl HistoryChecker {
-    fn new(servers: u32, check: Check, is_cacheable: bool) -> HistoryChecker {
+    fn new(nodes: u32, check: Check, is_cacheable: bool) -> HistoryChecker {
         HistoryChecker {
-            history: History::new(servers),
+            history: History::new(nodes),
             check,
             is_cacheable,
             cached_result: None,
@@ -238,7 +234,7 @@ fn valid_responses(history: &History, end: &RunEnd) -> Result<CheckResult, Viola
         if let Some(Outcome::Invalid(reason)) = call.outcome() {
             return Err(call.violation(format_args!(
                 "got an invalid response: {}",
-                crate::program::quote(reason)
+                crate::output::quote(reason)
             )));
         }
         if call.is_final {
@@ -282,7 +278,7 @@ fn unique_ids(history: &History, _: &RunEnd) -> Result<CheckResult, Violation> {
         if let Some(Reply::Id(id)) = call.reply()
             && let Some(earlier) = generated.insert(id, call)
         {
-            let id = crate::program::quote(id).replace('"', "'");
+            let id = crate::output::quote(id).replace('"', "'");
             return Err(call.conflict(
                 earlier,
                 format_args!("returned the ID \"{id}\", and so did {earlier}"),

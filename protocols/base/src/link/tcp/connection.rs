@@ -70,7 +70,7 @@ pub(super) struct Connection<M> {
     /// The time of this connection's entry in the endpoint's wakeups.
     pub(super) wakeup: Option<LocalTime>,
     tls: Tls,
-    outgoing: SendBuffer<M>,
+    pub(super) outgoing: SendBuffer<M>,
     incoming: ReceiveBuffer<M>,
     timer: RetransmissionTimer,
     /// The time of the next tail loss probe.

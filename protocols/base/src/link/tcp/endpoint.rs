@@ -75,6 +75,12 @@ impl<M: Payload> Protocol for Tcp<M> {
 }
 
 impl<M: Payload> Tcp<M> {
+    /// Returns the number of written bytes that the peer has not acknowledged, like `SIOCOUTQ`.
+    #[must_use]
+    pub fn unacknowledged(&self, id: ConnectionId) -> u64 {
+        self.connections.get(&id).map_or(0, |it| it.outgoing.len())
+    }
+
     fn dispatch(&mut self, event: Event<Self>, mut fx: &mut dyn Emit<Self>) {
         let (settings, now) = (self.settings, fx.monotonic());
         let cx = &mut Context { settings, now, fx };

@@ -198,6 +198,12 @@ impl AnyEngine<'_> {
                     .add((processing, 0), number);
                 self.record_fault_start(node, NodeFlags::SLOW, number, cause);
             }
+            Action::Kill(node) => {
+                self.processes.fault_state(node).kills.begun += 1;
+                self.record_fault_start(node, NodeFlags::KILLED, number, cause);
+                self.record_fault_effect(number, self.event_log.last_event());
+                self.advance_tick(node);
+            }
             Action::BrownOut { node, permille } => {
                 self.processes
                     .fault_state(node)
@@ -332,6 +338,11 @@ impl AnyEngine<'_> {
                 slow.remove(number);
                 let is_last = slow.is_empty();
                 self.record_fault_end(node, is_last.then_some(NodeFlags::SLOW), number);
+            }
+            Action::Kill(node) => {
+                self.processes.fault_state(node).kills.ended += 1;
+                self.record_fault_end(node, None, number);
+                self.advance_tick(node);
             }
             Action::BrownOut { node, .. } => {
                 let brownouts = &mut self.processes.fault_state(node).brownouts;

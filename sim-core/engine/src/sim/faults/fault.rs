@@ -90,6 +90,8 @@ pub enum Action {
     /// Pauses the node and queues its incoming events. A step that is in progress still completes. A crash ends the
     /// pause, so the node is not paused after a restart.
     Pause(NodeId),
+    /// Stops the node's application. See [`Kills`](kernel::env::Kills).
+    Kill(NodeId),
     /// Adds a processing time to every event, during which the node is busy. If several such faults overlap, the latest
     /// one applies.
     Slow {
@@ -209,6 +211,7 @@ impl Action {
             | Action::Leave(node)
             | Action::Join(node)
             | Action::Pause(node)
+            | Action::Kill(node)
             | Action::Slow { node, .. }
             | Action::BrownOut { node, .. }
             | Action::Omit { node, .. }
@@ -234,6 +237,7 @@ impl Action {
             | Action::Leave(node)
             | Action::Join(node)
             | Action::Pause(node)
+            | Action::Kill(node)
             | Action::Slow { node, .. }
             | Action::BrownOut { node, .. }
             | Action::Omit { node, .. }
@@ -252,7 +256,7 @@ impl Action {
     /// Returns the properties of the action that the engine depends on.
     pub(crate) const fn traits(&self) -> ActionTraits {
         let (changes_node_status, can_wake_system) = match self {
-            Action::Crash { .. } => (true, true),
+            Action::Crash { .. } | Action::Kill(_) => (true, true),
             Action::Leave(_) | Action::Join(_) => (true, false),
             Action::Partition { .. } => (false, true),
             Action::Pause(_)

@@ -26,6 +26,7 @@ impl AnyEngine<'_> {
             key: Some(key),
             choice_count: state.adversary_choices,
         };
+        env.kills = state.kills;
         env.reads = Default::default();
         env.slowdown_permille = state.brownouts.last().map(|(permille, _)| *permille);
         if let Some((latency, _)) = state.disk.latency.last() {
@@ -53,7 +54,7 @@ impl AnyEngine<'_> {
     pub(crate) fn attribute_fault_effects(&mut self, node: NodeId, cause: EventCause) {
         let env = &mut self.step.env;
         let (reads, adversary) = (env.reads, std::mem::take(&mut env.adversary));
-        (env.slowdown_permille, env.sync_latency) = (None, SimDuration::ZERO);
+        (env.slowdown_permille, env.sync_latency, env.kills) = Default::default();
         let state = self.processes.fault_state(node);
         state.adversary_choices = adversary.choice_count;
         let mut fired = Vec::new();

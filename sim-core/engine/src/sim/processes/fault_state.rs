@@ -39,6 +39,8 @@ impl NodeFlags {
     pub(crate) const BROWNOUT: NodeFlags = NodeFlags(1 << 9);
     /// An eavesdropper captures messages that the node sends.
     pub(crate) const TAPPED: NodeFlags = NodeFlags(1 << 10);
+    /// The node's application has been killed at least once.
+    pub(crate) const KILLED: NodeFlags = NodeFlags(1 << 11);
     /// The flags of the faults that change how a node handles events.
     pub(crate) const ALTERS_STEPS: NodeFlags = NodeFlags::BUSY
         .with(NodeFlags::SLOW)
@@ -92,6 +94,7 @@ pub(crate) struct FaultState {
     pub(crate) forged_senders: ActiveFaults<NodeId>,
     /// For each eavesdropper, the receivers whose messages from this node it captures.
     pub(crate) taps: ActiveFaults<NodeBitSet>,
+    pub(crate) kills: kernel::env::Kills,
     pub(crate) clock: NodeClock,
     pub(crate) disk: DiskFaults,
 }

@@ -2,15 +2,30 @@
 
 #![allow(unsafe_code)]
 
+mod descriptor;
+pub mod namespaces;
+pub mod vdso;
+
 use std::ffi::{c_int, c_long, c_uint};
 use std::fs::File;
 use std::io;
 use std::mem::{size_of, zeroed};
-use std::os::fd::{AsRawFd, FromRawFd, OwnedFd};
+use std::os::fd::OwnedFd;
 use std::os::unix::process::{CommandExt, ExitStatusExt};
 use std::process::{Command, ExitStatus};
 
-use libc::{pid_t, sock_filter, user_regs_struct};
+use libc::{pid_t, user_regs_struct};
+use rustix::process::{Pid, PidfdFlags, PidfdGetfdFlags, pidfd_getfd, pidfd_open};
+
+pub use descriptor::{Descriptor, path_of, poll, while_forking};
+
+/// Converts the result of a C function.
+fn check(result: impl Into<c_long>) -> io::Result<()> {
+    match result.into() {
+        -1 => Err(io::Error::last_os_error()),
+        _ => Ok(()),
+    }
+}
 
 /// The ID of a traced thread. The first thread of a process has the ID of that process.
 ///
@@ -30,9 +45,25 @@ impl Tid {
         self.request(libc::PTRACE_CONT as _, signal);
     }
 
+    /// Resumes the stopped thread until the next entry to or exit from a system call.
+    pub fn resume_until_call(self) {
+        self.request(libc::PTRACE_SYSCALL as _, 0);
+    }
+
+    pub fn single_step(self) {
+        self.request(libc::PTRACE_SINGLESTEP as _, 0);
+    }
+
+    /// Stops the running thread with `SIGSTOP`.
+    pub fn interrupt(self) {
+        // SAFETY: The call has no pointer arguments.
+        unsafe { libc::syscall(libc::SYS_tkill, self.0, libc::SIGSTOP) };
+    }
+
     /// Traces all future threads and children, and kills them if the supervisor dies.
     pub fn trace_descendants(self) {
         let options = libc::PTRACE_O_TRACESECCOMP
+            | libc::PTRACE_O_TRACESYSGOOD
             | libc::PTRACE_O_TRACECLONE
             | libc::PTRACE_O_TRACEFORK
             | libc::PTRACE_O_TRACEVFORK
@@ -53,6 +84,51 @@ impl Tid {
     pub fn set_registers(self, registers: &user_regs_struct) {
         // SAFETY: The request reads one `user_regs_struct`.
         unsafe { libc::ptrace(libc::PTRACE_SETREGS, self.0, 0_usize, &raw const *registers) };
+    }
+
+    pub fn vector_registers(self) -> [u32; 64] {
+        // SAFETY: The struct consists of integers, and the request writes one such struct.
+        unsafe {
+            let mut registers: libc::user_fpregs_struct = zeroed();
+            libc::ptrace(libc::PTRACE_GETFPREGS, self.0, 0_usize, &raw mut registers);
+            registers.xmm_space
+        }
+    }
+
+    /// Sets the blocked signals, and returns the previous ones.
+    pub fn replace_signal_mask(self, mask: u64) -> u64 {
+        let mut previous = 0_u64;
+        // SAFETY: The requests write and read eight bytes.
+        unsafe {
+            libc::ptrace(
+                libc::PTRACE_GETSIGMASK as _,
+                self.0,
+                8_usize,
+                &raw mut previous,
+            );
+            libc::ptrace(
+                libc::PTRACE_SETSIGMASK as _,
+                self.0,
+                8_usize,
+                &raw const mask,
+            );
+        }
+        previous
+    }
+
+    /// Returns the last number of some fields of `proc_pid_status(5)`.
+    pub fn status<const N: usize>(self, names: [&str; N], radix: u32) -> [u64; N] {
+        let text = std::fs::read(format!("/proc/{}/status", self.0)).unwrap_or_default();
+        let text = String::from_utf8_lossy(&text);
+        names.map(|name| {
+            let value = text
+                .lines()
+                .find(|it| it.starts_with(name))
+                .and_then(|it| it.rsplit('\t').next());
+            value
+                .and_then(|it| u64::from_str_radix(it, radix).ok())
+                .unwrap_or(0)
+        })
     }
 
     /// Returns the thread that the last ptrace event refers to.
@@ -76,8 +152,29 @@ impl Tid {
         u64::from_ne_bytes(self.read(address, 8).try_into().unwrap_or_default())
     }
 
+    pub fn read_words<const N: usize>(self, address: u64) -> [u64; N] {
+        let bytes = self.read(address, 8 * N);
+        std::array::from_fn(|index| u64::from_ne_bytes(bytes.as_chunks().0[index]))
+    }
+
+    pub fn write_words(self, address: u64, words: &[u64]) {
+        self.write(
+            address,
+            Vec::from_iter(words.iter().map(|it| it.to_ne_bytes())).as_flattened(),
+        );
+    }
+
+    /// Writes one word, even to read-only memory.
+    pub fn write_code(self, address: u64, word: u64) {
+        // SAFETY: The address refers to another address space.
+        unsafe { libc::ptrace(libc::PTRACE_POKETEXT, self.0, address, word) };
+    }
+
     /// Writes to the thread's memory. Does nothing if `address` is null.
     pub fn write(self, address: u64, bytes: &[u8]) {
+        if address == 0 {
+            return;
+        }
         let local = span(bytes.as_ptr().cast_mut(), bytes.len());
         let remote = span(address as _, bytes.len());
         // SAFETY: `local` describes `bytes` and is only read. `remote` refers to another address space.
@@ -108,7 +205,8 @@ pub fn wait(leader: Tid) -> Option<(Tid, ExitStatus)> {
     loop {
         let mut status = 0;
         // SAFETY: The call writes one `c_int`.
-        let id = unsafe { libc::waitpid(-leader.0, &raw mut status, libc::__WALL) };
+        let id =
+            unsafe { libc::waitpid(-leader.0, &raw mut status, libc::__WALL | libc::__WNOTHREAD) };
         if id > 0 {
             return Some((Tid(id), ExitStatus::from_raw(status)));
         }
@@ -125,54 +223,23 @@ pub struct PidFd(OwnedFd);
 impl PidFd {
     /// Opens a process. Returns `None` if `id` is not the first thread of its process.
     pub fn open(id: Tid) -> Option<PidFd> {
-        // SAFETY: The call has no pointer arguments, and returns a new descriptor or -1.
-        unsafe { own(libc::syscall(libc::SYS_pidfd_open, id.0, 0)).map(PidFd) }
+        pidfd_open(Pid::from_raw(id.0)?, PidfdFlags::empty())
+            .ok()
+            .map(PidFd)
     }
 
     /// Duplicates one of the process's file descriptors.
-    pub fn file(&self, descriptor: c_int) -> Option<File> {
-        let process = self.0.as_raw_fd();
-        // SAFETY: The call has no pointer arguments, and returns a new descriptor or -1.
-        unsafe { own(libc::syscall(libc::SYS_pidfd_getfd, process, descriptor, 0)).map(File::from) }
+    pub fn file(&self, descriptor: c_int) -> Option<Descriptor> {
+        let file =
+            (descriptor >= 0).then(|| pidfd_getfd(&self.0, descriptor, PidfdGetfdFlags::empty()));
+        file?.ok().map(Descriptor::from)
     }
-}
-
-/// Takes ownership of the descriptor that a system call returned.
-///
-/// # Safety
-/// `result` must be negative, or an open descriptor that has no other owner.
-unsafe fn own(result: c_long) -> Option<OwnedFd> {
-    // SAFETY: The caller guarantees exclusive ownership.
-    (result >= 0).then(|| unsafe { OwnedFd::from_raw_fd(result as c_int) })
-}
-
-/// Returns whether any of the files has one of its `poll` events now.
-pub fn is_any_ready(files: &[(File, i16)]) -> bool {
-    let entry = |(file, events): &(File, i16)| libc::pollfd {
-        fd: file.as_raw_fd(),
-        events: *events,
-        revents: 0,
-    };
-    let mut entries: Vec<_> = files.iter().map(entry).collect();
-    loop {
-        // SAFETY: The pointer and the length describe `entries`.
-        let count = unsafe { libc::poll(entries.as_mut_ptr(), entries.len() as _, 0) };
-        if count >= 0 || io::Error::last_os_error().kind() != io::ErrorKind::Interrupted {
-            return count > 0;
-        }
-    }
-}
-
-pub fn is_nonblocking(file: &File) -> bool {
-    // SAFETY: The command has no argument.
-    unsafe { libc::fcntl(file.as_raw_fd(), libc::F_GETFL) & libc::O_NONBLOCK != 0 }
 }
 
 /// Converts one end of a pipe to a nonblocking file.
 pub fn nonblocking(pipe: impl Into<OwnedFd>) -> File {
     let file = File::from(pipe.into());
-    // SAFETY: The command has an integer argument.
-    unsafe { libc::fcntl(file.as_raw_fd(), libc::F_SETFL, libc::O_NONBLOCK) };
+    let _ = rustix::io::ioctl_fionbio(&file, true);
     file
 }
 
@@ -200,33 +267,34 @@ pub fn set_allowed_cpus(cpus: &[usize]) {
     }
 }
 
-/// Configures `command` to stop before its first instruction, traced by the calling thread and subject to `filter`.
-/// Disables address space randomization and the time stamp counter.
-pub fn trace_on_exec(command: &mut Command, mut filter: Vec<sock_filter>) {
-    let check = |result: c_long| match result {
-        -1 => Err(io::Error::last_os_error()),
-        _ => Ok(()),
-    };
-    let prctl = move |option: c_int, first: c_long, second: usize| {
-        // SAFETY: The only pointer that is passed below refers to a live `sock_fprog`.
-        check(unsafe { libc::prctl(option, first, second, 0_usize, 0_usize) }.into())
-    };
-    let prepare = move || {
-        let program = libc::sock_fprog {
-            len: filter.len() as u16,
-            filter: filter.as_mut_ptr(),
-        };
-        // This signal covers the time until `trace_descendants` is called.
-        prctl(libc::PR_SET_PDEATHSIG, libc::SIGKILL.into(), 0)?;
-        // SAFETY: Neither call has pointer arguments.
+/// Configures `command` to stop before its first instruction, traced by the calling thread. Disables address space
+/// randomization and the time stamp counter, and closes inherited descriptors.
+pub fn trace_on_exec(command: &mut Command) {
+    let prepare = || {
+        // SAFETY: None of the calls has pointer arguments.
         unsafe {
-            check(libc::personality(libc::ADDR_NO_RANDOMIZE as _).into())?;
+            let prctl = |option, value: c_int| {
+                check(libc::prctl(
+                    option,
+                    c_long::from(value),
+                    0_usize,
+                    0_usize,
+                    0_usize,
+                ))
+            };
+            // This signal covers the time until `trace_descendants` is called.
+            prctl(libc::PR_SET_PDEATHSIG, libc::SIGKILL)?;
+            libc::syscall(
+                libc::SYS_close_range,
+                3,
+                c_uint::MAX,
+                libc::CLOSE_RANGE_CLOEXEC,
+            );
+            check(libc::personality(libc::ADDR_NO_RANDOMIZE as _))?;
             check(libc::ptrace(libc::PTRACE_TRACEME, 0, 0_usize, 0_usize))?;
+            prctl(libc::PR_SET_NO_NEW_PRIVS, 1)?;
+            prctl(libc::PR_SET_TSC, libc::PR_TSC_SIGSEGV)
         }
-        prctl(libc::PR_SET_NO_NEW_PRIVS, 1, 0)?;
-        prctl(libc::PR_SET_TSC, libc::PR_TSC_SIGSEGV.into(), 0)?;
-        let mode = libc::SECCOMP_MODE_FILTER.into();
-        prctl(libc::PR_SET_SECCOMP, mode, (&raw const program) as usize)
     };
     // SAFETY: The closure makes only system calls, which are safe between `fork` and `exec`.
     unsafe { command.pre_exec(prepare) };

@@ -1,0 +1,183 @@
+//! Unmodified network servers as nodes.
+//!
+//! Each node is a supervised [`Machine`](supervisor::Machine) whose sockets use the simulated network. The last nodes
+//! run a client program, which translates the operations of a Maelstrom workload for the servers.
+
+mod host;
+mod layer;
+mod transport;
+
+use std::net::Ipv4Addr;
+use std::ops::Range;
+use std::path::PathBuf;
+
+use base::link::tcp::TcpSettings;
+use kernel::prelude::*;
+use kernel::protocol_spec::{ExternalProgram, FaultModel};
+use kernel::settings::Named;
+use macros::Settings;
+
+use crate::maelstrom::{MaelstromPort, Request, Workload};
+
+const SHELL: &str = "/bin/sh";
+/// The name of the group of client nodes.
+const CLIENT: &str = "client";
+/// The address of node 0. Those of the other nodes follow it.
+const FIRST_ADDRESS: Ipv4Addr = Ipv4Addr::new(10, 0, 0, 1);
+const NODES_MAX: u32 = 250;
+
+/// The settings of the protocol `Servers`.
+#[derive(Clone, Debug, Settings)]
+#[settings(validate = ServersSettings::validate)]
+#[marks(
+    mapped_file_kept = "a power loss spared the files that were mapped for writing, because stores to memory are not tracked",
+    ..TcpSettings::MARKS
+)]
+pub struct ServersSettings {
+    /// Operations that the client program implements.
+    workload: Workload,
+    /// Groups of servers. The members of `etcd` have the host names `etcd-0`, `etcd-1` and so on.
+    servers: Named<ServerGroup>,
+    /// Shell command of the remaining nodes. It reads requests and writes responses, as one JSON object per line.
+    client: String,
+    /// Environment variables, in addition to `PATH`, `HOME`, `HOSTNAME`, `ADDRESS`, `INDEX` and `SERVERS`.
+    env: Named<String>,
+    /// Directory that the commands see as `/scenario`, relative to the scenario file.
+    directory: PathBuf,
+    /// Time after which an operation without a response counts as timed out.
+    #[setting(default = "5s", positive)]
+    timeout: SimDuration,
+    /// Maximum real time that a node takes for one second of virtual time. More is reported as a hang.
+    #[setting(default = "1min", positive)]
+    busy_timeout: SimDuration,
+    #[setting(value = reader.nodes())]
+    nodes: u32,
+}
+
+#[derive(Clone, Debug, Settings)]
+struct ServerGroup {
+    /// Shell command that runs the server in the foreground. It starts in the node's private directory, `/data`.
+    command: String,
+    /// Shell command that initializes an empty disk. It takes no time and has no network, and its files are synced.
+    setup: Option<String>,
+    /// Number of nodes.
+    #[setting(default = 1, range = 1..=100)]
+    count: u32,
+}
+
+impl ServersSettings {
+    fn validate(&mut self, reader: &dyn Reader) {
+        for (name, _) in &self.servers.0 {
+            let text = name.as_str();
+            let is_word = text.starts_with(|it: char| it.is_ascii_lowercase())
+                && text
+                    .bytes()
+                    .all(|it| it.is_ascii_lowercase() || it.is_ascii_digit());
+            if !is_word || text.len() > 50 || text == CLIENT {
+                let label = "expected a word of lowercase letters and digits, other than `client`";
+                reader.error(ErrorKind::Malformed, name.span, "invalid host name", label);
+            }
+        }
+        let (title, label) = match self.server_count() {
+            0 => (
+                "there are no servers".to_owned(),
+                r#"add a group, such as `servers: {"db": (command: "..")}`"#.to_owned(),
+            ),
+            count if count >= self.nodes => (
+                "no node is left for the client".to_owned(),
+                format!("set `nodes` to at least {}", count + 1),
+            ),
+            _ if (NODES_MAX + 1..u32::MAX).contains(&self.nodes) => (
+                "too many nodes".to_owned(),
+                format!("the limit is {NODES_MAX}"),
+            ),
+            _ => return,
+        };
+        reader.error(ErrorKind::OutOfRange, "servers", title, label);
+    }
+
+    fn server_count(&self) -> u32 {
+        self.servers.0.iter().map(|(_, group)| group.count).sum()
+    }
+
+    /// Returns the name and the nodes of each group of servers, and then those of the clients.
+    fn groups(&self) -> Vec<(String, Range<u32>)> {
+        let (mut groups, mut start) = (Vec::new(), 0);
+        for (name, group) in &self.servers.0 {
+            groups.push((name.as_str().to_owned(), start..start + group.count));
+            start += group.count;
+        }
+        groups.push((
+            CLIENT.to_owned(),
+            start..self.nodes.min(NODES_MAX).max(start + 1),
+        ));
+        groups
+    }
+
+    /// Returns the host name of each node.
+    fn host_names(&self) -> Vec<String> {
+        let members = |(name, nodes): (String, Range<u32>)| {
+            (0..nodes.len()).map(move |index| format!("{name}-{index}"))
+        };
+        self.groups().into_iter().flat_map(members).collect()
+    }
+
+    fn program(&self) -> ExternalProgram {
+        ExternalProgram {
+            path: SHELL.to_owned(),
+            directory: self.directory.clone(),
+            is_reproducible: true,
+            is_server: true,
+        }
+    }
+}
+
+const fn address_of(node: NodeId) -> Ipv4Addr {
+    Ipv4Addr::from_bits(FIRST_ADDRESS.to_bits() + node.0)
+}
+
+const fn node_at(address: Ipv4Addr) -> NodeId {
+    NodeId(address.to_bits() - FIRST_ADDRESS.to_bits())
+}
+
+impl ProtocolSpec for ServersSettings {
+    const INFO: ProtocolInfo = ProtocolInfo {
+        fault_model: FaultModel::CrashRecovery,
+        fault_free_only: &["total_availability"],
+        limit_marks: &["mapped_file_kept"],
+        template: Template {
+            parameters: r#"workload: GSet, servers: {"db": (command: "/scenario/server")}, client: "/scenario/client""#,
+            ..Template::LONG_DEADLINE
+        },
+        ..ProtocolInfo::new(
+            "Servers",
+            "unmodified network servers, and a client program that implements a workload",
+        )
+    };
+    type Port = MaelstromPort;
+    type Message = transport::Packet;
+    type Links = FairLoss;
+
+    fn check(&self, reader: &dyn Reader, request: &Request) {
+        self.workload.check(reader, request);
+    }
+
+    fn fault_assumptions(&self, _: u32) -> FaultAssumptions {
+        let reason = "the number of servers that may stay down is unknown (`--chaos crashes` stops one anyway)";
+        FaultAssumptions::default().exclude(FaultFamily::Crashes, reason)
+    }
+
+    fn roles(&self) -> Roles {
+        let mut roles = Roles::new(CLIENT).with("server", 0..self.server_count());
+        roles.groups = self.groups();
+        roles
+    }
+
+    fn hosting(&self) -> Hosting {
+        Hosting::external(self.program())
+    }
+
+    fn layers(self, _: NodeId) -> impl Layers<Self> {
+        layer::Layer::new(self)
+    }
+}

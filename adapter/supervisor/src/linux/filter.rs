@@ -1,0 +1,102 @@
+//! The system calls at which a thread stops. The kernel executes all others directly.
+
+use std::io;
+
+use libc::*;
+
+use super::thread::Thread;
+
+type Calls = &'static [(c_long, &'static str)];
+
+macro_rules! calls {
+    ($($name:ident)*) => { &[$(($name, stringify!($name))),*] };
+}
+
+/// Calls that fail with `ENOSYS`, because they depend on real time. Most programs have a fallback.
+pub const UNSUPPORTED: Calls = calls! { SYS_io_uring_setup SYS_io_setup SYS_timer_create SYS_futex_waitv SYS_adjtimex SYS_clock_adjtime };
+const EMULATED: Calls = calls! {
+    SYS_futex SYS_sched_yield SYS_nanosleep SYS_clock_nanosleep SYS_clock_gettime SYS_gettimeofday SYS_time
+    SYS_alarm SYS_setitimer SYS_timerfd_create SYS_timerfd_settime SYS_timerfd_gettime
+    SYS_read SYS_readv SYS_recvfrom SYS_recvmsg SYS_recvmmsg SYS_accept SYS_accept4
+    SYS_write SYS_writev SYS_sendto SYS_sendmsg SYS_sendmmsg SYS_sendfile
+    SYS_poll SYS_ppoll SYS_select SYS_pselect6 SYS_epoll_wait SYS_epoll_pwait SYS_epoll_pwait2
+    SYS_getrandom SYS_getcpu SYS_sched_getaffinity SYS_rseq SYS_getrusage SYS_times SYS_sysinfo
+    SYS_kill SYS_tkill SYS_tgkill SYS_pidfd_send_signal SYS_pause SYS_rt_sigsuspend SYS_rt_sigtimedwait
+    SYS_rt_sigqueueinfo SYS_rt_tgsigqueueinfo SYS_signalfd SYS_signalfd4 SYS_pidfd_open
+    SYS_sched_setaffinity SYS_setpgid SYS_setsid SYS_getpgid SYS_getpgrp
+    SYS_wait4 SYS_waitid SYS_exit SYS_exit_group
+};
+/// The further calls of a program on a machine.
+const MACHINE: Calls = calls! {
+    SYS_socket SYS_bind SYS_listen SYS_connect SYS_getsockname SYS_getpeername SYS_getsockopt SYS_setsockopt
+    SYS_open SYS_openat SYS_openat2 SYS_creat SYS_stat SYS_lstat SYS_fstat SYS_newfstatat SYS_statx SYS_statfs SYS_fstatfs
+    SYS_pwrite64 SYS_pwritev SYS_pwritev2 SYS_splice SYS_copy_file_range SYS_truncate SYS_ftruncate SYS_fallocate
+    SYS_fsync SYS_fdatasync SYS_sync SYS_syncfs SYS_msync SYS_utimensat
+};
+/// Calls that work only as long as they do not block.
+const BLOCKING: Calls = calls! {
+    SYS_flock SYS_fcntl SYS_semop SYS_semtimedop SYS_msgrcv SYS_msgsnd SYS_mq_timedreceive SYS_mq_timedsend
+};
+
+pub fn contains(calls: Calls, number: c_long) -> bool {
+    calls.iter().any(|it| it.0 == number)
+}
+
+/// Returns the name of a system call, or else its number.
+pub fn name(number: c_long) -> String {
+    let mut all = [UNSUPPORTED, EMULATED, MACHINE, BLOCKING]
+        .into_iter()
+        .flatten();
+    all.find(|it| it.0 == number)
+        .map_or(number.to_string(), |it| it.1["SYS_".len()..].to_owned())
+}
+
+/// Installs the filter in a new program. Before `exec`, it would keep the child from reporting an error.
+pub fn install(thread: &Thread, has_machine: bool) -> io::Result<()> {
+    let program = program(has_machine);
+    let start = thread.scratch() - 8 * program.len() as u64;
+    thread.id.write_words(
+        start,
+        &[&program[..], &[program.len() as u64, start]].concat(),
+    );
+    match thread.execute_next(
+        SYS_seccomp,
+        &[SECCOMP_SET_MODE_FILTER.into(), 0, thread.scratch()],
+    ) {
+        0 => Ok(()),
+        error => Err(io::Error::from_raw_os_error(-error as c_int)),
+    }
+}
+
+/// Returns the instructions of the filter, each in the layout of a `sock_filter`.
+fn program(has_machine: bool) -> Vec<u64> {
+    let instruction = |code: u32, operand: u32, skip: u64| {
+        u64::from(code) | skip << 24 | u64::from(operand) << 32
+    };
+    // The offsets of the call number and the fourth argument in `seccomp_data`.
+    let [load_number, load_flags] =
+        [0, 40].map(|offset| instruction(BPF_LD | BPF_W | BPF_ABS, offset, 0));
+    let skip_unless = |call: c_long, count| instruction(BPF_JMP | BPF_JEQ, call as u32, count);
+    let [allow, stop] =
+        [SECCOMP_RET_ALLOW, SECCOMP_RET_TRACE].map(|action| instruction(BPF_RET, action, 0));
+    let further: Calls = if has_machine {
+        MACHINE
+    } else {
+        calls!(SYS_getpid)
+    };
+    let mut filter = vec![load_number];
+    for (call, _) in [EMULATED, further, UNSUPPORTED].concat() {
+        filter.extend([skip_unless(call, 1), stop]);
+    }
+    if has_machine {
+        let skip_unless_shared = instruction(BPF_JMP | BPF_JSET, MAP_SHARED as u32, 1);
+        filter.extend([
+            skip_unless(SYS_mmap, 3),
+            load_flags,
+            skip_unless_shared,
+            stop,
+        ]);
+    }
+    filter.push(allow);
+    filter
+}

@@ -1,0 +1,239 @@
+//! The system calls on a machine's files.
+
+use std::mem::offset_of;
+
+use libc::*;
+use rand_chacha::rand_core::Rng;
+use rustix::fs::{Stat, fcntl_getfl, fstat, tell};
+
+use super::root::PROC_FILES;
+use super::{Machine, PageCache};
+use crate::START_OF_RUN;
+use crate::linux::Supervisor;
+use crate::linux::io::Transfer;
+use crate::linux::sys::Descriptor;
+use crate::linux::system_calls::{Outcome, error};
+use crate::linux::thread::{State, Thread};
+use crate::linux::time::{MILLISECOND, SECOND};
+
+/// The range of the time that a sync takes, in nanoseconds.
+const SYNC_TIME: std::ops::Range<u64> = MILLISECOND..5 * MILLISECOND;
+/// The entries of a process in `/proc` that do not depend on the state of the host.
+const STABLE_ENTRIES: [&str; 9] = [
+    "", "auxv", "cmdline", "comm", "cwd", "exe", "fd", "maps", "task",
+];
+
+impl Machine {
+    /// Handles the calls that do not change or wait for an open file.
+    pub(in crate::linux) fn call(&self, thread: &Thread, wall: u64) -> Option<Outcome> {
+        let (number, [first, second, third, ..]) = thread.call();
+        Some(match number {
+            SYS_socket => self.network().create_socket(thread),
+            SYS_open => self.open(thread, 0, wall),
+            SYS_openat => self.open(thread, 1, wall),
+            SYS_stat | SYS_lstat | SYS_fstat => self.stat(thread, second),
+            SYS_newfstatat => self.stat(thread, third),
+            // Programs fall back to the older calls.
+            SYS_statx | SYS_openat2 => error(ENOSYS),
+            SYS_statfs | SYS_fstatfs => {
+                if thread.execute() == 0 {
+                    // An empty ext4 file system of 64 GiB.
+                    let count = 1 << 24;
+                    thread.id.write_words(
+                        second,
+                        &[
+                            EXT4_SUPER_MAGIC as u64,
+                            4_096,
+                            count,
+                            count,
+                            count,
+                            count,
+                            count,
+                            0,
+                        ],
+                    );
+                }
+                Outcome::Execute
+            }
+            // A file that is known to be mapped has no unsynced writes.
+            SYS_msync if self.has_mapped_files() => Outcome::Return(0),
+            SYS_sync | SYS_syncfs | SYS_msync => {
+                self.cache().sync_all();
+                Outcome::Return(0)
+            }
+            SYS_truncate | SYS_creat => {
+                self.change_file(thread, [AT_FDCWD as u64, first], |cache, inode| {
+                    cache.sync(inode, u64::MAX);
+                    cache.modified.insert(inode, wall);
+                })
+            }
+            SYS_utimensat => {
+                let [_, _, seconds, fraction] = thread.id.read_words(third);
+                let time = match fraction.cast_signed() {
+                    UTIME_OMIT => None,
+                    _ if third == 0 => Some(wall),
+                    UTIME_NOW => Some(wall),
+                    _ => Some(seconds.saturating_mul(SECOND).saturating_add(fraction)),
+                };
+                self.change_file(thread, [first, second], |cache, inode| {
+                    cache.modified.extend(time.map(|it| (inode, it)))
+                })
+            }
+            _ => return None,
+        })
+    }
+
+    /// Executes a call, and passes the inode of its file to `update`. With a null path, the file is the descriptor itself.
+    fn change_file(
+        &self,
+        thread: &Thread,
+        [descriptor, path]: [u64; 2],
+        update: impl FnOnce(&mut PageCache, u64),
+    ) -> Outcome {
+        let result = thread.execute();
+        let found = match path {
+            0 => thread.execute_next(SYS_fstat, &[descriptor, thread.scratch()]),
+            _ => thread.execute_next(SYS_newfstatat, &[descriptor, path, thread.scratch(), 0]),
+        };
+        let [device, inode] = thread.id.read_words(thread.scratch());
+        if result >= 0 && found == 0 && device == self.0.device {
+            update(&mut self.cache(), inode);
+        }
+        Outcome::Return(result)
+    }
+
+    /// Handles an `open` whose path is the argument at `index`.
+    fn open(&self, thread: &Thread, index: usize, wall: u64) -> Outcome {
+        let (number, mut arguments) = thread.call();
+        let bytes = thread.id.read(arguments[index], 64);
+        let path = bytes
+            .split(|it| *it == 0)
+            .next()
+            .and_then(|it| str::from_utf8(it).ok());
+        if let Some(path) = path.and_then(|it| it.strip_prefix("/proc/")) {
+            let (directory, entry) = path.split_once('/').unwrap_or((path, ""));
+            let is_process = directory.ends_with("self") || directory.parse::<u32>().is_ok();
+            if is_process
+                && (STABLE_ENTRIES.contains(&entry)
+                    || entry.starts_with("fd/")
+                    || entry.ends_with("/comm"))
+            {
+                return Outcome::Execute;
+            }
+            let path = if is_process {
+                &format!("self/{entry}")
+            } else {
+                path
+            };
+            let Some(position) = PROC_FILES.iter().position(|it| it.0 == path) else {
+                return error(ENOENT);
+            };
+            arguments[index] = thread.scratch();
+            thread
+                .id
+                .write(thread.scratch(), format!("/.proc/{position}\0").as_bytes());
+            return Outcome::Return(thread.execute_instead(number, &arguments));
+        }
+        if arguments[index + 1] as c_int & (O_CREAT | O_TRUNC) != 0
+            && let Some(Ok(status)) = thread.file(thread.execute().cast_unsigned()).map(fstat)
+            && status.st_dev == self.0.device
+            && status.st_size == 0
+        {
+            self.cache().modified.insert(status.st_ino, wall);
+            self.cache().sync(status.st_ino, u64::MAX);
+        }
+        Outcome::Execute
+    }
+
+    /// Replaces the parts of a file's status that differ between runs.
+    fn stat(&self, thread: &Thread, address: u64) -> Outcome {
+        if thread.execute() == 0 {
+            const TIMES: usize = offset_of!(stat, st_atime) / 8;
+            let mut words: [u64; TIMES + 6] = thread.id.read_words(address);
+            let [device, inode, _, mode, ..] = words;
+            let modified = self
+                .cache()
+                .modified
+                .get(&inode)
+                .copied()
+                .filter(|_| device == self.0.device);
+            let time = modified.unwrap_or(START_OF_RUN);
+            // Interpreters compare the modification times of installed files with those in their caches.
+            let time = match device != self.0.device && mode as mode_t & S_IFMT == S_IFREG {
+                true => [words[TIMES + 2], words[TIMES + 3]],
+                false => [time / SECOND, time % SECOND],
+            };
+            words[TIMES..].copy_from_slice([time; 3].as_flattened());
+            if device == self.0.device {
+                words[0] = 1;
+            }
+            thread.id.write_words(address, &words);
+        }
+        Outcome::Execute
+    }
+}
+
+impl Supervisor {
+    /// Handles a call on an open file or directory. Returns `None` if the kernel executes it.
+    pub(in crate::linux) fn file_call(
+        &mut self,
+        machine: &Machine,
+        thread: &Thread,
+        file: &Descriptor,
+        status: &Stat,
+    ) -> Option<Outcome> {
+        let (number, [_, second, third, fourth, ..]) = thread.call();
+        if status.st_dev != machine.0.device || crate::linux::io::is_read(number) {
+            return None;
+        }
+        let (mut cache, inode, size) = (
+            machine.cache(),
+            status.st_ino,
+            status.st_size.cast_unsigned(),
+        );
+        let flags = fcntl_getfl(file).ok()?.bits().cast_signed();
+        match number {
+            SYS_fsync | SYS_fdatasync => {
+                return Some(self.wait_for_disk(State::Syncing(inode, cache.writes)));
+            }
+            _ if flags & O_ACCMODE == O_RDONLY => return None,
+            SYS_mmap if third as c_int & (PROT_READ | PROT_WRITE) == PROT_READ => return None,
+            SYS_mmap => _ = cache.mapped.insert(inode),
+            _ => _ = cache.modified.insert(inode, self.clock(CLOCK_REALTIME)),
+        }
+        let is_write = matches!(number, SYS_write | SYS_writev | SYS_pwrite64 | SYS_pwritev);
+        match (number, second as c_int) {
+            _ if is_write && flags & O_DSYNC != 0 => {
+                cache.sync(inode, u64::MAX);
+                thread.execute();
+                return Some(self.wait_for_disk(State::Throttled));
+            }
+            _ if is_write => {
+                let offset = match number {
+                    _ if flags & O_APPEND != 0 => size,
+                    SYS_pwrite64 | SYS_pwritev => fourth,
+                    _ => tell(file).ok()?,
+                };
+                // After an error, the file counts as written back.
+                let _ = cache.record(file, offset, Transfer::of(thread).length(), self.now);
+            }
+            // Preallocated blocks would occupy real memory.
+            (SYS_fallocate, FALLOC_FL_KEEP_SIZE) => return Some(Outcome::Return(0)),
+            (SYS_fallocate, 0) => {
+                return cache
+                    .extend(file, inode, size.max(third.saturating_add(fourth)))
+                    .ok()
+                    .map(|()| Outcome::Return(0));
+            }
+            (SYS_ftruncate, _) if second > size => _ = cache.extend(file, inode, second),
+            _ => cache.sync(inode, u64::MAX),
+        }
+        None
+    }
+
+    fn wait_for_disk(&mut self, state: State) -> Outcome {
+        self.syncs += 1;
+        let time = SYNC_TIME.start + self.entropy.next_u64() % (SYNC_TIME.end - SYNC_TIME.start);
+        Outcome::Block(state, Some(time.saturating_add(self.sync_delay)))
+    }
+}

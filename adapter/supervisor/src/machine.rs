@@ -1,0 +1,69 @@
+//! The values that a [`Machine`](crate::Machine) exchanges with the simulation.
+
+use std::net::{Ipv4Addr, SocketAddrV4};
+use std::path::PathBuf;
+
+/// The identity and the surroundings of a machine.
+#[derive(Clone, Debug)]
+pub struct MachineOptions {
+    /// The address and the host name of each machine in the network.
+    pub hosts: Vec<(Ipv4Addr, String)>,
+    /// The position of this machine in `hosts`.
+    pub index: usize,
+    /// The host's directory that programs see as `/scenario`.
+    pub directory: PathBuf,
+}
+
+/// The endpoints of a TCP connection or a datagram.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Flow {
+    /// The endpoint on this machine.
+    pub local: SocketAddrV4,
+    /// The other endpoint.
+    pub peer: SocketAddrV4,
+}
+
+impl Flow {
+    /// Returns the same flow as the peer sees it.
+    #[must_use]
+    pub const fn reversed(self) -> Flow {
+        Flow {
+            local: self.peer,
+            peer: self.local,
+        }
+    }
+}
+
+/// An action of one endpoint of a [`Flow`], or a notification from the transport between the endpoints.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum FlowEvent {
+    /// The endpoint sends a UDP datagram.
+    Datagram(Vec<u8>),
+    /// The endpoint opens a connection.
+    Connect,
+    /// The endpoint accepts a connection.
+    Connected,
+    /// The endpoint sends bytes. A keepalive probe has none.
+    Data(Vec<u8>),
+    /// The endpoint has buffered all data so far, and can receive more.
+    Consumed,
+    /// The endpoint sends no more data.
+    Shutdown,
+    /// The endpoint neither sends nor receives any more data.
+    Close,
+    /// The endpoint refuses or aborts the connection.
+    Reset,
+    /// The transport holds this many bytes that the peer has not acknowledged.
+    Unacknowledged(usize),
+    /// The transport has given up on the connection.
+    TimedOut,
+}
+
+/// The unsynced data that one file lost in a power loss.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct LostWrites {
+    /// The path on the machine.
+    pub path: PathBuf,
+    /// The number of written bytes that were undone.
+    pub bytes: u64,
+}

@@ -1,0 +1,168 @@
+//! Generates the random faults of a run with real servers.
+//!
+//! Their packets reveal nothing about their state, so faults start at random times instead of after events, as with a
+//! Jepsen nemesis. All faults end with the main workload, which leaves the rest of the run for recovery and final reads.
+
+use std::ops::Range;
+
+use kernel::id::NodeId;
+use kernel::time::SimDuration;
+
+use super::generate::{crash, isolate, pause, round_duration, up_to};
+use super::perturbation::Perturbation;
+use super::rng::FaultRng;
+use crate::format::{
+    Drift, FaultDefinition, FaultFamily, FaultKind, NodeSet, Offset, RequestSchedule, Scenario,
+    TriggerSpec,
+};
+
+const MILLISECOND: u64 = 1_000_000;
+/// Maximum number of faults of one family in a run.
+const SERIES_MAX: u64 = 3;
+
+#[derive(Clone, Debug)]
+pub(super) struct TimedFaults {
+    /// The period of the first workload entry that has an end, or else the first half of the run, in nanoseconds.
+    window: Range<u64>,
+    nodes: u32,
+    servers: Vec<u32>,
+}
+
+impl TimedFaults {
+    pub(super) fn new(scenario: &Scenario) -> TimedFaults {
+        let stop = scenario.stop.at.as_nanos();
+        let window = scenario
+            .workload
+            .iter()
+            .find_map(|entry| match entry.schedule {
+                RequestSchedule::Repeated { from, until, .. } => {
+                    Some(from.as_nanos()..until?.as_nanos().min(stop))
+                }
+                RequestSchedule::Once { .. } => None,
+            });
+        TimedFaults {
+            window: window.filter(|it| !it.is_empty()).unwrap_or(0..stop / 2),
+            nodes: scenario.nodes,
+            servers: (0..scenario.nodes)
+                .filter(|it| !scenario.protocol.roles.accepts_requests(NodeId(*it)))
+                .collect(),
+        }
+    }
+
+    /// Generates a series of faults from each of one or two families.
+    pub(super) fn generate(&self, families: &[FaultFamily], rng: &mut FaultRng) -> Perturbation {
+        // Most published bugs need a restart or a partition.
+        let weighted: Vec<FaultFamily> = families
+            .iter()
+            .flat_map(|family| match family {
+                FaultFamily::Restarts => vec![*family; 6],
+                FaultFamily::Partitions => vec![*family; 4],
+                _ => vec![*family],
+            })
+            .collect();
+        let mut perturbation = Perturbation::default();
+        for _ in 0..=rng.below(3) / 2 {
+            match weighted.get(rng.index(&weighted)) {
+                None => (),
+                Some(FaultFamily::Delays) => {
+                    perturbation.latency = Some(up_to(round_duration(MILLISECOND << rng.below(8))))
+                }
+                Some(family) => perturbation.faults.extend(self.series(*family, rng)),
+            }
+        }
+        perturbation
+    }
+
+    /// Divides the window into slots, and generates one fault in each.
+    fn series(&self, family: FaultFamily, rng: &mut FaultRng) -> Vec<FaultDefinition> {
+        let count = if family == FaultFamily::Crashes {
+            1
+        } else {
+            1 + rng.below(SERIES_MAX)
+        };
+        let slot = (self.window.end - self.window.start) / count;
+        let faults = (0..count).filter_map(|index| {
+            let offset = rng.below(slot * 3 / 4) / MILLISECOND * MILLISECOND;
+            let halvings = rng.below(if family == FaultFamily::Restarts {
+                7
+            } else {
+                2
+            });
+            let longest = (slot - offset) >> halvings;
+            let duration = round_duration((longest - rng.below(longest / 2)).max(1));
+            let start = self.window.start + index * slot / MILLISECOND * MILLISECOND + offset;
+            Some(
+                self.fault(family, duration, rng)?
+                    .starting(TriggerSpec::At(SimDuration::from_nanos(start))),
+            )
+        });
+        faults.collect()
+    }
+
+    fn fault(
+        &self,
+        family: FaultFamily,
+        duration: SimDuration,
+        rng: &mut FaultRng,
+    ) -> Option<FaultDefinition> {
+        let first = *self.servers.get(rng.index(&self.servers))?;
+        // The targets are one server, about half of them, or all of them.
+        let share = rng.below(4).saturating_sub(1);
+        let targets: Vec<u32> = self
+            .servers
+            .iter()
+            .copied()
+            .filter(|it| *it == first || rng.below(2) < share)
+            .collect();
+        let node = if targets.len() == 1 {
+            NodeSet::One(first)
+        } else {
+            NodeSet::List(targets)
+        };
+        let (one, sign) = (NodeSet::One(first), *rng.choose(&[1, -1]));
+        let other = (first + 1 + rng.node(self.nodes - 1)) % self.nodes;
+        let kind = match (family, rng.below(4)) {
+            (FaultFamily::Crashes, _) => return Some(crash(one)),
+            (FaultFamily::Restarts, 0) => FaultKind::Kill { node },
+            (FaultFamily::Restarts, _) => crash(node).kind,
+            (FaultFamily::Pauses, _) => pause(node).kind,
+            (FaultFamily::Partitions, 0) => isolate(one).kind,
+            (FaultFamily::Partitions, 1) => FaultKind::OneWay {
+                from: one,
+                to: NodeSet::One(other),
+                flap: None,
+            },
+            (FaultFamily::Partitions, _) => {
+                let (near, far) = (0..self.nodes)
+                    .partition(|it| *it == first || *it != other && rng.below(2) == 0);
+                FaultKind::Partition {
+                    groups: vec![NodeSet::List(near), NodeSet::List(far)],
+                    flap: None,
+                }
+            }
+            (FaultFamily::Losses, _) => FaultKind::Omission {
+                node,
+                send: rng.probability(),
+                receive: kernel::random::Probability::NEVER,
+            },
+            (FaultFamily::Disks, _) => FaultKind::SlowDisk {
+                node,
+                latency: up_to(round_duration(duration.as_nanos() / 4 + 1)),
+            },
+            (FaultFamily::Clocks, 0) => FaultKind::Drift {
+                node: one,
+                rate: Drift::Ppm(sign * 100_000),
+            },
+            (FaultFamily::Clocks, _) => {
+                let by = Offset::from_nanos(
+                    i64::from(sign) * ((100 * MILLISECOND) << rng.below(10)).cast_signed(),
+                );
+                return Some(FaultDefinition::new(FaultKind::Step { node: one, by }));
+            }
+            (FaultFamily::Delays | FaultFamily::TargetedDelays | FaultFamily::Byzantine, _) => {
+                return None;
+            }
+        };
+        Some(FaultDefinition::new(kind).lasting(duration))
+    }
+}
