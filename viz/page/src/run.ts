@@ -236,9 +236,13 @@ export class Run {
         open.set(key, interval);
         intervals.push(interval);
       } else if (kind === "recover" || kind === "join" || kind === "fault_end") {
-        const interval = open.get(key);
-        if (interval) interval.to = i;
-        open.delete(key);
+        // A partition with a `Marked` target begins at that node, but ends at the network.
+        const keys = this.node[i] === NONE ? [...open].filter(([, it]) => it.fault === this.fault[i]).map(([it]) => it) : [key];
+        for (const ended of keys) {
+          const interval = open.get(ended);
+          if (interval) interval.to = i;
+          open.delete(ended);
+        }
       }
     }
     return intervals;

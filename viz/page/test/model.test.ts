@@ -164,3 +164,9 @@ test("outlines a state and extracts its changes", () => {
   const changed = changedLines(diffLines(before, outline(STATE.replace("10,", "20,"))));
   assert.deepEqual(changed.map(({ sign, text }) => sign + text), [" Bank", '-  balances: {"ann": 10}', '+  balances: {"ann": 20}']);
 });
+
+test("a partition of a marked node ends when the network heals", () => {
+  const events = [[1, "fault", 0], [1, "fault", 1], [null, "fault_end", 0], [0, "fault", 0], [null, "fault_end", 0]] as const;
+  const lines = events.map(([node, kind, fault], index) => ({ id: index + 1, cause: null, t: index, node, kind, fault }));
+  assert.deepEqual(run(lines).intervals.map(({ from, to }) => [from, to]), [[0, 2], [1, 5], [3, 4]]);
+});
