@@ -375,7 +375,9 @@ impl Host {
     fn describe_end(&self, step: &Step) -> String {
         let limit = self.settings.busy_timeout;
         match (step.end, &step.unsupported_call) {
-            (StepEnd::Idle(_), _) => "did not exit".to_owned(),
+            (StepEnd::Idle(_), _) => {
+                format!("did not exit within {SETUP_TIME_MAX} of virtual time")
+            }
             (StepEnd::Exited(status), Some(call)) => {
                 format!("exited ({status}; it had tried the unsupported system call `{call}`)")
             }

@@ -21,18 +21,43 @@ use super::{address_of, node_at};
 /// Maximum number of bytes in a frame. With its length prefixes, it fills a segment.
 const FRAME_SIZE: usize = 1_453;
 /// The number of bytes of a payload that a trace shows.
-const PREVIEW_SIZE: usize = 22;
+const PREVIEW_SIZE: usize = 36;
 
 #[payload]
-#[derive(derive_more::Display)]
 #[serde(rename = "Either")] // The kind of a message is then that of the inner value.
 pub enum Packet {
     Tcp(Segment<Frame>),
     Udp(Datagram),
 }
 
+/// Shows the ports of a connection instead of its number.
+impl fmt::Display for Packet {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (kind, id, frame) = match self {
+            Packet::Udp(datagram) => return datagram.fmt(f),
+            Packet::Tcp(Segment::Loopback(frame)) => return frame.fmt(f),
+            Packet::Tcp(Segment::Stream(it)) => ("Segment", it.header.connection, it.msg.as_ref()),
+            Packet::Tcp(Segment::Control(it)) => {
+                (kernel::canonical::digest(it).kind, connection_of(*it), None)
+            }
+        };
+        let [client, server] = ports(id);
+        write!(f, "{kind}{{{client}-{server}")?;
+        frame.map_or(Ok(()), |it| write!(f, " {it}"))?;
+        f.write_str("}")
+    }
+}
+
+const fn connection_of(control: Control) -> ConnectionId {
+    match control {
+        Control::Syn { connection, .. } | Control::SynAck { connection, .. } => connection,
+        Control::Ack(header) | Control::WindowProbe(header) => header.connection,
+        Control::Fin(id, _) | Control::FinAck(id, _) | Control::Rst(id, _) => id,
+    }
+}
+
 #[payload]
-#[display("Datagram{{{} {source}>{destination}}}", Preview(bytes))]
+#[display("Datagram{{{source}-{destination} {}}}", Preview(bytes))]
 pub struct Datagram {
     source: u16,
     destination: u16,

@@ -19,8 +19,8 @@ const TIMER_SLACK: u64 = 50_000;
 const TIMEOUT_MAX: u64 = 365 * 86_400 * SECOND;
 /// A thread is spinning after this many consecutive calls without progress.
 pub const SPIN_THRESHOLD: u32 = 2_048;
-/// A spinning thread is suspended after every this many calls.
-const SPIN_BURST: u32 = 8;
+/// A spinning thread is suspended after every this many calls. Like `READS_PER_CALL`, it is prime.
+const SPIN_BURST: u32 = 7;
 /// The time for which a spinning thread is suspended.
 pub const SPIN_PAUSE: u64 = 2 * MILLISECOND;
 /// The size of the memory that a program sees, in bytes.
@@ -167,7 +167,6 @@ impl Supervisor {
             SYS_sched_getaffinity if second < 8 => error(EINVAL),
             SYS_sched_getaffinity => respond(third, &[1], 8),
             SYS_getrusage => respond(second, &[0; size_of::<rusage>() / 8], 0),
-            SYS_times => respond(first, &[0; 4], uptime / (10 * MILLISECOND)),
             SYS_sysinfo => respond(
                 first,
                 &[

@@ -47,6 +47,12 @@ impl Supervisor {
                 id.write_words(second, &[0]);
                 clock_result(0)
             }
+            SYS_times => {
+                id.write_words(first, &[0; 4]);
+                Outcome::Idle(Some(
+                    (self.read_clock(CLOCK_MONOTONIC) / (10 * MILLISECOND)).cast_signed(),
+                ))
+            }
             SYS_time => {
                 let seconds = self.read_clock(CLOCK_REALTIME) / SECOND;
                 id.write_words(first, &[seconds]);

@@ -113,6 +113,10 @@ def check_files():
 
 
 def check_spin_loop():
+    # This is how MariaDB measures the resolution of its clocks.
+    for clock in lambda: time.time_ns() // 1_000_000, lambda: os.times().elapsed:
+        while clock() == clock():
+            pass
     lock = ctypes.byref(ctypes.c_int())
     libc.pthread_spin_init(lock, 0), libc.pthread_spin_lock(lock)
     start(lambda: time.sleep(0.05) or libc.pthread_spin_unlock(lock))

@@ -342,7 +342,7 @@ impl Network {
         }
     }
 
-    /// Collects what the program has written or closed, and delivers local traffic. Returns whether anything changed.
+    /// Collects the program's writes and closed sockets, and delivers local traffic. Returns whether anything changed.
     pub fn pump(&mut self) -> bool {
         let watched = self
             .sockets

@@ -11,8 +11,9 @@ use crate::linux::time::{CLOCK_READ_TIME, UPTIME};
 const PAGE: usize = 4_096;
 /// The size of the mapping: one page with the library, and one with the clocks.
 pub const SIZE: u64 = 2 * PAGE as u64;
-/// One in this many reads is a system call, so that the supervisor notices a loop that polls a clock.
-pub const READS_PER_CALL: u32 = 64;
+/// One in this many reads is a system call, so that the supervisor notices a loop that polls a clock. The number
+/// is prime, so that a loop with several reads is not always suspended at the same one.
+pub const READS_PER_CALL: u32 = 61;
 
 std::arch::global_asm!(
     include_str!("vdso.s"),

@@ -57,8 +57,8 @@ STORMGLASS_VDSO:
 .Lread:
     lea r8, [rip + .Lclocks]
     inc qword ptr [r8 + 16]
-    test qword ptr [r8 + 16], {reads_per_call} - 1
-    jz .Lsystem_call
+    cmp qword ptr [r8 + 16], {reads_per_call}
+    jae .Lsystem_call
     movabs rax, {uptime}
 .irp wall_clock, 0, 5, 11                       // CLOCK_REALTIME, CLOCK_REALTIME_COARSE, CLOCK_TAI
     cmp ecx, \wall_clock
@@ -71,6 +71,7 @@ STORMGLASS_VDSO:
     div rcx
     ret
 .Lsystem_call:
+    mov qword ptr [r8 + 16], 0
     pop rcx
     syscall
     ret
