@@ -206,3 +206,16 @@ fn a_cluster_without_a_final_read_does_not_pass() {
             workload: [(at: "1s", node: 1, do: Put), (at: "2s", node: 1, do: FinalRead)], stop: (at: "9s", when: Never))"##);
     project.expect("run s.ron", 3, &["no final read succeeded"]);
 }
+
+#[test]
+fn the_scenario_in_the_guide_is_valid() {
+    let (project, guide) = (Project::with_script(""), repository_file("docs/servers.md"));
+    project.write(
+        "s.ron",
+        guide
+            .split("```")
+            .find_map(|it| it.strip_prefix("ron"))
+            .unwrap(),
+    );
+    project.expect("validate s.ron", 0, &["0 errors, 0 warnings"]);
+}
