@@ -228,7 +228,7 @@ fn reject_inapplicable_faults(cx: &Context<'_>, scenario: &Scenario) {
                 "use `Kill` or `Crash`"
             }
             (BrownOut { .. }, true) => "use `Slow` or `SlowDisk`",
-            (Byzantine { .. }, true) => "run a modified server in a group of its own",
+            (Byzantine { .. }, true) => "run a modified server in a separate group",
             _ => continue,
         };
         let title = format!(

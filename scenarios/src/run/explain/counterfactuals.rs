@@ -1,4 +1,4 @@
-//! The changes with which a failing run is repeated, to show what prevents the failure.
+//! The changes that may prevent a failure. Each one is tested in a rerun.
 
 use std::collections::BTreeSet;
 
