@@ -256,9 +256,9 @@ in_both_tiers!(
 );
 
 /// Forbids one explored state at a time, from the start and from the middle of a run.
-fn timed_engine_reproduces_every_counterexample(states_per_protocol: usize) {
+fn timed_engine_reproduces_every_counterexample((protocols, states_per_protocol): (u64, usize)) {
     let mut actions = BTreeSet::new();
-    for (protocol, from) in (0..PROTOCOLS).map(|protocol| (protocol, protocol % 3 * 4)) {
+    for (protocol, from) in (0..protocols).map(|protocol| (protocol, protocol % 3 * 4)) {
         let setup = if from == 0 {
             Setup::new(NODES, 0)
         } else {
@@ -328,4 +328,8 @@ fn timed_engine_reproduces_every_counterexample(states_per_protocol: usize) {
     }
 }
 
-in_both_tiers!(timed_engine_reproduces_every_counterexample, 2, 8);
+in_both_tiers!(
+    timed_engine_reproduces_every_counterexample,
+    (6, 4),
+    (super::PROTOCOLS, 8)
+);

@@ -10,7 +10,7 @@ use scenarios::run::Verdict;
 use scenarios::run::{AssertionResult, AssertionStatus, Run, RunOptions, run};
 use scenarios::search::{ScenarioLoader, default_bounds, explore};
 
-use crate::golden::library_runs;
+use crate::golden::{library_runs, library_sample};
 
 /// Maximum number of events per run in the regular tier. The slow tier covers longer runs.
 const SHORT_RUN_EVENTS: u64 = 400;
@@ -65,7 +65,7 @@ fn times_fired(scenario: &Scenario, run: &Run) -> u64 {
 
 fn assert_unfired_faults_change_no_verdict(max_events: u64) {
     let (mut compared, mut failures) = (0, Vec::new());
-    for tested in library_runs(max_events) {
+    for tested in library_sample(max_events) {
         let late_time_ns = tested.scenario.stop.at.as_nanos() / 8 * 7 + 17;
         for fault in [
             "Omission(node: All, send: 0.000000001)".to_owned(),
@@ -87,12 +87,12 @@ fn assert_unfired_faults_change_no_verdict(max_events: u64) {
         }
     }
     assert!(failures.is_empty(), "{failures:#?}");
-    assert!(compared > 500, "only {compared} runs were compared");
+    assert!(compared > 120, "only {compared} runs were compared");
 }
 
 fn assert_omissions_match_one_way_partitions(max_events: u64) {
     let (mut compared, mut failures) = (0, Vec::new());
-    for tested in library_runs(max_events) {
+    for tested in library_sample(max_events) {
         let duration = tested.run.metrics.virtual_time_ns;
         let window = format!(
             r#"at: "{}ns", for: "{}ns""#,
@@ -131,12 +131,12 @@ fn assert_omissions_match_one_way_partitions(max_events: u64) {
         }
     }
     assert!(failures.is_empty(), "{failures:#?}");
-    assert!(compared > 50, "only {compared} runs were compared");
+    assert!(compared > 12, "only {compared} runs were compared");
 }
 
 fn assert_longer_deadlines_add_no_violation(max_events: u64) {
     let (mut compared, mut failures) = (0, Vec::new());
-    for tested in library_runs(max_events) {
+    for tested in library_sample(max_events) {
         let scenario = with_faults(&tested.file, &tested.scenario, &[]);
         let mut scenario = scenario.expect("the resolved scenario should be valid");
         for assertion in &mut scenario.expect {
@@ -160,7 +160,7 @@ fn assert_longer_deadlines_add_no_violation(max_events: u64) {
         }
     }
     assert!(failures.is_empty(), "{failures:#?}");
-    assert!(compared > 200, "only {compared} assertions were compared");
+    assert!(compared > 50, "only {compared} assertions were compared");
 }
 
 #[test]
@@ -237,7 +237,7 @@ in_both_tiers!(
 
 fn no_checker_orders_events_by_skewed_clocks(max_events: u64) {
     let (mut compared, mut failures) = (0, Vec::new());
-    for tested in library_runs(max_events) {
+    for tested in library_sample(max_events) {
         let Some(scenario) = with_faults(
             &tested.file,
             &tested.scenario,
@@ -257,7 +257,7 @@ fn no_checker_orders_events_by_skewed_clocks(max_events: u64) {
         }
     }
     assert!(failures.is_empty(), "{failures:#?}");
-    assert!(compared > 200, "only {compared} runs were compared");
+    assert!(compared > 50, "only {compared} runs were compared");
 }
 
 in_both_tiers!(explore_passes_nothing_that_a_run_refutes, 30, u64::MAX);

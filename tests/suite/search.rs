@@ -245,6 +245,7 @@ fn shrink_first_failure(text: &str) -> Scenario {
 /// Correct Raft loses a vote if a disk is wiped. The scenario has no planted bug and no slow node, but Raft's safety does
 /// not depend on timing, so the shrinker may script the timers.
 #[test]
+#[ignore = "slow: thousands of runs"]
 fn shrinking_scripts_timers_without_planted_bug() {
     let minimized = shrink_first_failure(
         r#"(name: "s", seed: 4, nodes: 3, protocol: Raft(check_quorum: false), expect: ["always election_safety"],

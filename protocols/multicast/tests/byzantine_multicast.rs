@@ -116,9 +116,10 @@ fn signed_echo(f: u32, scheme: SignatureScheme) -> SignedEcho<Text> {
     SignedEcho::new(Quorums::new(Some(f), None), signatures)
 }
 
+in_both_tiers!(consistency_holds_with_fewer_than_a_third_byzantine, 20, 200);
+
 /// Consistency (and totality, for Bracha) holds for any delays with one Byzantine node among four, or two among seven.
-#[test]
-fn consistency_holds_with_fewer_than_a_third_byzantine() {
+fn consistency_holds_with_fewer_than_a_third_byzantine(seeds: u64) {
     let behaviors = [
         equivocate(&[]),
         equivocate(&[1]),
@@ -134,7 +135,7 @@ fn consistency_holds_with_fewer_than_a_third_byzantine() {
                 byzantine_nodes,
                 behavior,
             };
-            for seed in SEEDS {
+            for seed in 0..seeds {
                 let case = format!("{behavior:?}, {nodes} nodes, seed {seed}");
                 let echo = || AuthenticatedEcho::new(Quorums::new(Some(f), None));
                 let runs = [
@@ -154,8 +155,8 @@ fn consistency_holds_with_fewer_than_a_third_byzantine() {
         }
     }
     assert!(
-        all_delivered >= 100 && none_delivered >= 100,
-        "expected at least 100 runs of each outcome: all nodes delivered in {all_delivered} runs, and none delivered in {none_delivered}"
+        all_delivered >= seeds / 2 && none_delivered >= seeds / 2,
+        "expected many runs of each outcome: all nodes delivered in {all_delivered} runs, and none delivered in {none_delivered}"
     );
 }
 

@@ -174,9 +174,10 @@ fn sweep_varies_a_service_setting_and_measures_a_labeled_metric() {
     assert_eq!(served, [Some(12.0), Some(6.0), Some(3.0)]);
 }
 
+in_both_tiers!(memory_is_independent_of_run_length, 10, 60);
+
 /// Every request opens a connection, most lookups evict a cache entry, and some calls time out.
-#[test]
-fn memory_is_independent_of_run_length() {
+fn memory_is_independent_of_run_length(seconds: u32) {
     let peak_bytes = |seconds: u32| {
         let scenario = scenario(&format!(
             r#"services: {{
@@ -202,7 +203,7 @@ fn memory_is_independent_of_run_length() {
             .expect("the memory should be measured")
             .to_f64()
     };
-    let (short, long) = (peak_bytes(3), peak_bytes(30));
+    let (short, long) = (peak_bytes(3), peak_bytes(seconds));
     assert!(
         long < 1.5 * short,
         "the largest node grew from {short} to {long} bytes"

@@ -13,6 +13,7 @@ use kernel::settings::metadata::{Choices, Kind, ParameterType};
 use kernel::settings::{MarkInfo, Reader};
 use kernel::wire;
 use serde::Deserialize;
+use std::sync::LazyLock;
 
 use super::ConfiguredProtocol;
 use crate::engine_builder::{AnyExplainer, MonitorConfig, RecordedObservation, property_specs};
@@ -171,8 +172,10 @@ impl RegistryEntry {
     /// Returns the message kinds of the protocol followed by those of its links, or `None` if they are unknown.
     #[must_use]
     pub fn message_kinds(&self) -> Option<Vec<&'static str>> {
+        static LINK_KINDS: LazyLock<[Option<Vec<&str>>; 2]> =
+            LazyLock::new(|| [false, true].map(link_message_kinds));
         let own = (self.own_message_kinds)()?;
-        let links = link_message_kinds(own.is_empty())?;
+        let links = LINK_KINDS[usize::from(own.is_empty())].clone()?;
         Some(append_missing(own, links))
     }
 }

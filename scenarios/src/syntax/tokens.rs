@@ -47,15 +47,16 @@ impl<'s> Tokens<'s> {
     }
 
     fn skip_whitespace_and_comments(&mut self) {
-        loop {
-            let rest = self.rest();
-            let whitespace_len = rest.len() - rest.trim_start_matches(is_ron_whitespace).len();
-            self.position += whitespace_len;
-            match (self.peek_byte(0), self.peek_byte(1)) {
-                (Some(b'/'), Some(b'/')) => self.position += self.len_through("\n"),
-                (Some(b'/'), Some(b'*')) => self.skip_block_comment(),
-                _ if whitespace_len == 0 => return,
-                _ => {}
+        while let Some(byte) = self.peek_byte(0) {
+            match byte {
+                b' ' | b'\t'..=b'\r' => self.position += 1,
+                b'/' if self.peek_byte(1) == Some(b'/') => self.position += self.len_through("\n"),
+                b'/' if self.peek_byte(1) == Some(b'*') => self.skip_block_comment(),
+                ..0x80 => return,
+                _ => match self.rest().chars().next() {
+                    Some(c) if is_ron_whitespace(c) => self.position += c.len_utf8(),
+                    _ => return,
+                },
             }
         }
     }
@@ -117,10 +118,11 @@ impl Iterator for Tokens<'_> {
             close @ (b')' | b']' | b'}') => (Token::Close(close), 1),
             b',' => (Token::Comma, 1),
             b':' => (Token::Word, 1),
-            _ => match self.quoted_literal_len() {
+            b'b' | b'r' | b'"' | b'\'' => match self.quoted_literal_len() {
                 Some(length) => (Token::Quoted, length),
                 None => (Token::Word, word_len(self.rest())),
             },
+            _ => (Token::Word, word_len(self.rest())),
         };
         self.position += length;
         Some((token, start..self.position))
@@ -130,20 +132,18 @@ impl Iterator for Tokens<'_> {
 /// Returns the length of the word at the start of `rest`, which is at least one character. A word ends at whitespace, a
 /// bracket, a comma, a colon, a quote or a comment.
 fn word_len(rest: &str) -> usize {
-    let mut chars = rest.char_indices().skip(1);
-    chars
-        .find(|&(i, c)| {
-            is_ron_whitespace(c)
-                || matches!(
-                    c,
-                    '(' | '[' | '{' | ')' | ']' | '}' | ',' | ':' | '"' | '\''
-                )
-                || (c == '/'
-                    && rest
-                        .get(i + 1..)
-                        .is_some_and(|next| next.starts_with(['/', '*'])))
-        })
-        .map_or(rest.len(), |(i, _)| i)
+    let (bytes, mut end) = (rest.as_bytes(), 1);
+    while end < bytes.len() {
+        match bytes[end] {
+            b' ' | b'\t'..=b'\r' | b',' | b':' | b'"' | b'\'' => break,
+            b'(' | b'[' | b'{' | b')' | b']' | b'}' => break,
+            b'/' if matches!(bytes.get(end + 1), Some(b'/' | b'*')) => break,
+            // The first byte of a character outside ASCII.
+            0xc0.. if rest[end..].starts_with(is_ron_whitespace) => break,
+            _ => end += 1,
+        }
+    }
+    end
 }
 
 /// Returns whether `c` is RON whitespace or a byte order mark.

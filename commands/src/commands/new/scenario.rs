@@ -41,7 +41,7 @@ pub fn create_from_template(
         return Err(Error::usage(message));
     };
     let name = validate_name(name)?;
-    let text = generate_scenario(registry, entry, name);
+    let text = generate_scenario(registry, &Reference::new(registry), entry, name);
     create_file(&format!("{name}.ron"), &text)?;
     out.print(format_args!(
         "created  {name}.ron   ({} lines, commented)\nrun      stormglass run {name}.ron\n\
@@ -136,18 +136,22 @@ const WORKLOADS: [(&str, &str); 5] = [
 ];
 
 /// Returns the candidate scenario that exercises the most assertions.
-fn generate_scenario(registry: &Registry, entry: &RegistryEntry, name: &str) -> String {
-    let reference = Reference::new(registry);
+fn generate_scenario(
+    registry: &Registry,
+    reference: &Reference,
+    entry: &RegistryEntry,
+    name: &str,
+) -> String {
     let mut best: Option<(usize, String)> = None;
     for (schedule, node) in WORKLOADS {
         let mut template = ScenarioSkeleton {
             name,
             entry,
             protocol: match entry.info.template.parameters {
-                "" => sample_option(&reference, "scenario.protocol", entry.info.name),
+                "" => sample_option(reference, "scenario.protocol", entry.info.name),
                 parameters => format!("{}({parameters})", entry.info.name),
             },
-            workload: workload_entries(&reference, entry, schedule, node),
+            workload: workload_entries(reference, entry, schedule, node),
             never_quiescent: false,
             results: Vec::new(),
         };
@@ -405,9 +409,10 @@ mod tests {
     #[test]
     fn generated_scenario_passes_for_every_protocol() {
         let registry = builtin::builtin_registry();
+        let reference = Reference::new(registry);
         let mut failures = Vec::new();
         for entry in registry.entries() {
-            let text = generate_scenario(registry, entry, "mine");
+            let text = generate_scenario(registry, &reference, entry, "mine");
             let mut sources = Sources::new();
             let file = sources.add("mine.ron", text.as_str());
             let read_result = read(&sources, file, &Overrides::default(), registry.entries());

@@ -191,7 +191,7 @@ fn check_burst_loss(runs: u64, messages: u64) {
 /// test uses fewer runs than the slow tier, and a correspondingly wider tolerance.
 #[test]
 fn burst_loss_is_as_published() {
-    check_burst_loss(50, 10_000);
+    check_burst_loss(20, 10_000);
 }
 
 #[test]

@@ -462,6 +462,3 @@ impl AnyEngine<'_> {
         self.outcome(stop_reason, idle_since)
     }
 }
-
-#[cfg(test)]
-mod tests;

@@ -48,6 +48,3 @@ impl AnyEngine<'_> {
         (0..self.workload.len()).for_each(|slot| self.start_job(slot));
     }
 }
-
-#[cfg(test)]
-mod tests;

@@ -4,10 +4,10 @@ use std::fmt;
 
 use kernel::prelude::*;
 use kernel::random::Delay;
+use kernel::time::SimTime;
 use serde::{Deserialize, Serialize};
 
-use super::*;
-use crate::sim::{Action, DiskFault, Sim};
+use engine::sim::*;
 
 /// A protocol that persists each request and then acknowledges it with an indication.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]

@@ -7,7 +7,7 @@ use kernel::property::Quiescence;
 use kernel::random::Delay;
 use serde::{Deserialize, Serialize};
 
-use crate::sim::{
+use engine::sim::{
     Action, DiskFault, Fault, FaultDuration, Interarrival, Job, NetworkPartition, Repeat, Setup,
     Sim, SimOutcome, Trigger,
 };
