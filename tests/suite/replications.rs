@@ -42,6 +42,7 @@ fn check_engine_reuse(max_events: u64) {
         let options = RunOptions {
             skip_explanations: true,
             skip_recovery_times: true,
+            skip_fault_descriptions: true,
             ..RunOptions::default()
         };
         let fresh_run = run(reused.scenario(), options);

@@ -23,7 +23,7 @@ use crate::metrics::MEMORY;
 /// Returns the cryptographic keys of a simulation, derived from the seed.
 #[must_use]
 pub fn keys_from_seed(seed: u64) -> Keys {
-    Rc::new(move |node| Keyring::from_seed(seed, node))
+    Rc::new(Keyring::all_from_seed(seed))
 }
 
 /// The level of detail and the maximum length of a trace.

@@ -95,6 +95,8 @@ pub struct RunOptions {
     pub skip_explanations: bool,
     /// Omits the time that each liveness property took to hold after the last repair, which is expensive to measure.
     pub skip_recovery_times: bool,
+    /// Leaves the [descriptions](FaultReport::description) of the scenario's listed faults empty.
+    pub skip_fault_descriptions: bool,
 }
 
 /// The overall result of a run.
@@ -488,7 +490,7 @@ impl Evaluation {
             divergence,
         } = self;
         substitute_names(scenario, &mut assertions);
-        let mut faults = plan::fault_reports(scenario, &outcome.faults);
+        let mut faults = plan::fault_reports(scenario, &outcome.faults, options);
         fault_notes::annotate(scenario, &outcome, &mut faults);
         let too_many_faulty = too_many_faulty(scenario, &outcome);
         let vacuous = options.strict && faults.iter().any(FaultReport::is_vacuous);
@@ -522,6 +524,9 @@ impl Evaluation {
 
 /// Replaces node IDs with their names in the results.
 fn substitute_names(scenario: &Scenario, assertions: &mut [AssertionResult]) {
+    if scenario.names.sets().next().is_none() {
+        return;
+    }
     for result in assertions {
         let message = result.violation.as_mut().map(|it| &mut it.message);
         for text in message.into_iter().chain([&mut result.detail]) {

@@ -1,26 +1,25 @@
 //! Independent replications: runs of one scenario with different seeds.
 
-use std::cell::Cell;
+use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use base::byzantine::ByzantineBehavior;
-use base::link::Keyring;
 use engine::sim::AnyEngine;
 use kernel::id::NodeId;
 
-use super::cluster::{build_cluster, may_duplicate};
+use super::cluster::{build_cluster, keys_from_seed, may_duplicate};
 use super::plan::LatencyMode;
-use super::{Run, RunOptions, plan, run_on};
+use super::{Keys, Run, RunOptions, plan, run_on};
 use crate::format::Scenario;
 
 /// A runner that reuses one engine for many seeds of a scenario.
 ///
-/// Each run is identical to a run on a new engine. Violations are not explained, and recovery times are not measured.
+/// Each run is identical to a run on a new engine. It has no explanations, recovery times or fault descriptions.
 pub struct Replications {
     scenario: Scenario,
-    /// The seed from which the engine derives the keys of its nodes.
-    seed: Rc<Cell<u64>>,
+    /// The keys for the current seed, which the engine reads when it builds its nodes.
+    keys: Rc<RefCell<Keys>>,
     previous: Option<(Roles, Box<AnyEngine<'static>>)>,
 }
 
@@ -38,8 +37,8 @@ impl Replications {
     #[must_use]
     pub fn new(scenario: Scenario) -> Replications {
         Replications {
+            keys: Rc::new(RefCell::new(keys_from_seed(scenario.seed))),
             scenario,
-            seed: Rc::default(),
             previous: None,
         }
     }
@@ -72,12 +71,14 @@ impl Replications {
         let options = RunOptions {
             skip_explanations: true,
             skip_recovery_times: true,
+            skip_fault_descriptions: true,
             ..options
         };
         // Such a run needs its own thread, and an engine cannot move between threads.
         if self.scenario.protocol.hosting.interposer.is_some() {
             return super::run(&self.scenario, options);
         }
+        self.keys.replace(keys_from_seed(self.scenario.seed));
         let (roles, mut engine) = self.reuse_engine().unwrap_or_else(|| self.build_engine());
         let run = run_on(&mut *engine, &self.scenario, options, None);
         // A panic leaves the engine in the middle of a step, so it cannot be reused.
@@ -98,16 +99,14 @@ impl Replications {
             expects_duplicates: may_duplicate(scenario),
         };
         (roles == previous_roles).then(|| {
-            self.seed.set(scenario.seed);
             engine.reset(plan::setup(scenario, faults.list, LatencyMode::Configured));
             (roles, engine)
         })
     }
 
     fn build_engine(&self) -> (Roles, Box<AnyEngine<'static>>) {
-        self.seed.set(self.scenario.seed);
-        let seed = Rc::clone(&self.seed);
-        let keys = Rc::new(move |node| Keyring::from_seed(seed.get(), node));
+        let keys = Rc::clone(&self.keys);
+        let keys = Rc::new(move |node| keys.borrow()(node));
         let experiment = build_cluster(&self.scenario, LatencyMode::Configured, keys);
         let job_nodes = experiment.jobs.iter().map(|it| it.job.nodes.clone());
         let roles = Roles {

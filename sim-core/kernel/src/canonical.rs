@@ -253,10 +253,15 @@ trait WordSink {
     /// Writes a byte string: its length, then its little-endian words. The last word is zero-padded.
     fn write_bytes(&mut self, bytes: &[u8]) {
         self.write_word(bytes.len() as u64);
-        for chunk in bytes.chunks(8) {
-            let mut word = [0; 8];
-            word[..chunk.len()].copy_from_slice(chunk);
-            self.write_word(u64::from_le_bytes(word));
+        let (words, rest) = bytes.as_chunks();
+        for word in words {
+            self.write_word(u64::from_le_bytes(*word));
+        }
+        if !rest.is_empty() {
+            self.write_word(
+                rest.iter()
+                    .rfold(0, |word, byte| word << 8 | u64::from(*byte)),
+            );
         }
     }
 }

@@ -104,9 +104,15 @@ impl Keyring {
     /// Derives the keyring of `owner` from a simulation seed.
     #[must_use]
     pub fn from_seed(seed: u64, owner: NodeId) -> Keyring {
-        Keyring {
+        Keyring::all_from_seed(seed)(owner)
+    }
+
+    /// Returns a function from an owner to its keyring. This is faster than calling [`Keyring::from_seed`] for each owner.
+    pub fn all_from_seed(seed: u64) -> impl Fn(NodeId) -> Keyring {
+        let key = DrawKey::new(seed, Purpose::LinkKey);
+        move |owner| Keyring {
             owner,
-            keys: KeySource::Derived(DrawKey::new(seed, Purpose::LinkKey)),
+            keys: KeySource::Derived(key),
         }
     }
 

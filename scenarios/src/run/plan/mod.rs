@@ -15,7 +15,7 @@ use kernel::id::NodeId;
 use kernel::random::{Delay, DrawKey, Purpose};
 use kernel::time::SimDuration;
 
-use super::FaultReport;
+use super::{FaultReport, RunOptions};
 use crate::engine_builder::ScheduledJob;
 use crate::format::{RequestInterval, RequestSchedule, Scenario, ScriptedTimer, StopWhen, Timing};
 
@@ -145,11 +145,14 @@ fn count_equal<'a>(texts: impl Iterator<Item = &'a str>, text: &str) -> usize {
 }
 
 /// Returns a report for each fault, indexed by fault number. The entry is `None` for a network fault that cannot fire.
-fn all_faults(scenario: &Scenario) -> Vec<Option<FaultReport>> {
+fn all_faults(scenario: &Scenario, options: &RunOptions) -> Vec<Option<FaultReport>> {
     let scenario_faults = scenario.faults.iter().enumerate().map(|(index, fault)| {
         Some(FaultReport {
             id: format!("faults[{}]", fault.index),
-            description: faults::describe(fault) + &faults::describe_selection(scenario, index),
+            description: match options.skip_fault_descriptions {
+                true => String::new(),
+                false => faults::describe(fault) + &faults::describe_selection(scenario, index),
+            },
             is_optional: fault.kind.chaos().is_some(),
             span: Some(fault.span),
             ..FaultReport::default()
@@ -187,7 +190,10 @@ pub(super) fn fault_names(scenario: &Scenario) -> Vec<FaultName> {
         Some(fault) => FaultName::new(fault.id, fault.description),
         None => FaultName::new("network", ""),
     };
-    all_faults(scenario).into_iter().map(name_of).collect()
+    all_faults(scenario, &RunOptions::default())
+        .into_iter()
+        .map(name_of)
+        .collect()
 }
 
 /// Returns the names of [`fault_names`] with each fault's kind in place of its index, which other faults can change.
@@ -200,7 +206,11 @@ pub(crate) fn stable_fault_names(scenario: &Scenario) -> Vec<FaultName> {
 }
 
 /// Returns all faults with the number of times each one fired, network faults first.
-pub(super) fn fault_reports(scenario: &Scenario, counts: &[sim::FaultCount]) -> Vec<FaultReport> {
+pub(super) fn fault_reports(
+    scenario: &Scenario,
+    counts: &[sim::FaultCount],
+    options: &RunOptions,
+) -> Vec<FaultReport> {
     let with_count = |(fault, count): (Option<FaultReport>, &sim::FaultCount)| {
         let fired = count.fired;
         fault.map(|fault| FaultReport {
@@ -209,7 +219,7 @@ pub(super) fn fault_reports(scenario: &Scenario, counts: &[sim::FaultCount]) -> 
             ..fault
         })
     };
-    let mut all: Vec<Option<FaultReport>> = all_faults(scenario)
+    let mut all: Vec<Option<FaultReport>> = all_faults(scenario, options)
         .into_iter()
         .zip(counts)
         .map(with_count)

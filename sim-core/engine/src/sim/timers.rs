@@ -4,11 +4,18 @@
 //! occupied until the queue entry is popped. The timers of each node form a linked list. The list heads are allocated
 //! when the first timer is armed and take four bytes per node. The cluster stores each timer's name under the same slot
 //! number.
+//!
+//! Most nodes have a few timers, but a server can have one per request. A list is therefore limited to [`LIST_MAX`]
+//! timers, and the others are in a search tree.
+
+use std::collections::BTreeSet;
 
 use kernel::id::NodeId;
 
 /// Sentinel for "no slot".
 const NONE: u32 = u32::MAX;
+/// Maximum length of the timer list of one node.
+const LIST_MAX: usize = 16;
 
 #[derive(Clone, Copy, Debug)]
 struct TimerEntry {
@@ -37,6 +44,8 @@ pub(super) struct Timers {
     timers: Vec<TimerEntry>,
     /// Head of each node's timer list.
     heads: Vec<u32>,
+    /// The node, name hash and slot of each armed timer that is not in a list.
+    overflow: BTreeSet<(NodeId, u64, u32)>,
     slots: usize,
     tombstones: usize,
 }
@@ -63,6 +72,7 @@ impl Timers {
     pub(super) fn clear(&mut self) {
         self.timers.clear();
         self.heads.clear();
+        self.overflow.clear();
         (self.slots, self.tombstones) = (0, 0);
     }
 
@@ -76,7 +86,7 @@ impl Timers {
         has_same_name: impl Fn(u32) -> bool,
     ) {
         if self.heads.is_empty() {
-            self.heads = vec![NONE; nodes];
+            self.heads.resize(nodes, NONE);
         }
         self.disarm(node, armed.hash, has_same_name);
         let ArmedTimer { hash, cause, depth } = armed;
@@ -91,7 +101,11 @@ impl Timers {
             self.timers.resize(slot as usize + 1, timer);
         }
         self.timers[slot as usize] = timer;
-        self.heads[node.index()] = slot;
+        if self.listed(node).count() < LIST_MAX {
+            self.heads[node.index()] = slot;
+        } else {
+            self.overflow.insert((node, hash, slot));
+        }
         self.slots += 1;
     }
 
@@ -106,6 +120,12 @@ impl Timers {
         let unlinked_slot = self.unlink(node, |timer, slot| {
             timer.hash == hash && has_same_name(slot)
         });
+        let unlinked_slot = unlinked_slot.or_else(|| {
+            let mut same_hash = self.overflow.range((node, hash, 0)..(node, hash, NONE));
+            let entry = *same_hash.find(|(.., slot)| has_same_name(*slot))?;
+            self.overflow.remove(&entry);
+            Some(entry.2)
+        });
         if let Some(slot) = unlinked_slot {
             self.timers[slot as usize].armed = false;
             self.tombstones += 1;
@@ -113,25 +133,33 @@ impl Timers {
         unlinked_slot.is_some()
     }
 
-    /// Returns the slot and the name hash of an armed timer whose slot satisfies `is_match`.
+    /// Returns the slots in a node's list.
+    fn listed(&self, node: NodeId) -> impl Iterator<Item = u32> {
+        let some = |slot: u32| (slot != NONE).then_some(slot);
+        let head = self.heads.get(node.index()).copied().and_then(some);
+        std::iter::successors(head, move |slot| some(self.timers[*slot as usize].next))
+    }
+
+    /// Returns the slots of all armed timers of a node.
+    fn armed(&self, node: NodeId) -> impl Iterator<Item = u32> {
+        let others = self.overflow.range((node, 0, 0)..(node, u64::MAX, NONE));
+        self.listed(node).chain(others.map(|(.., slot)| *slot))
+    }
+
+    /// Returns the slot and the name hash of the most recently armed timer whose slot satisfies `is_match`.
     pub(super) fn find(&self, node: NodeId, is_match: impl Fn(u32) -> bool) -> Option<(u32, u64)> {
-        let mut slot = *self.heads.get(node.index())?;
-        while slot != NONE && !is_match(slot) {
-            slot = self.timers[slot as usize].next;
-        }
-        Some((slot, self.timers.get(slot as usize)?.hash))
+        let matches = self.armed(node).filter(|slot| is_match(*slot));
+        let slot = matches.max_by_key(|slot| self.timers[*slot as usize].cause)?;
+        Some((slot, self.timers[slot as usize].hash))
     }
 
     /// Cancels all timers of a node.
     pub(super) fn disarm_all(&mut self, node: NodeId) {
-        let Some(head) = self.heads.get_mut(node.index()) else {
-            return;
-        };
-        while *head != NONE {
-            let timer = &mut self.timers[*head as usize];
-            timer.armed = false;
-            *head = timer.next;
-            self.tombstones += 1;
+        loop {
+            let Some(slot) = self.armed(node).next() else {
+                return;
+            };
+            self.disarm(node, self.timers[slot as usize].hash, |other| other == slot);
         }
     }
 
@@ -150,11 +178,13 @@ impl Timers {
             self.tombstones -= 1;
             return None;
         }
-        self.unlink(node, |_, other| other == slot);
+        if self.unlink(node, |_, other| other == slot).is_none() {
+            self.overflow.remove(&(node, hash, slot));
+        }
         Some(ArmedTimer { hash, cause, depth })
     }
 
-    /// Removes the first matching timer from a node's list. The lists are short, so a linear search is sufficient.
+    /// Removes the first matching timer from a node's list.
     fn unlink(
         &mut self,
         node: NodeId,
@@ -244,6 +274,33 @@ mod tests {
             slots.map(|slot| names.expire(slot)),
             [Some(1), None, Some(3)]
         );
+    }
+
+    proptest::proptest! {
+        /// Uses more names than a list can hold.
+        #[test]
+        fn timers_behave_like_a_map(steps in proptest::collection::vec((0..100, b'A'..b'z'), 300)) {
+            let (mut names, mut model) = (NamedTimers::new(), std::collections::BTreeMap::new());
+            for (cause, (action, name)) in (0..).zip(steps) {
+                let name = char::from(name);
+                match action {
+                    0 => {
+                        names.timers.disarm_all(N1);
+                        model.clear();
+                    }
+                    1..15 => assert_eq!(names.disarm(name), model.remove(&name).is_some()),
+                    15..30 => {
+                        if let Some((slot, cause)) = model.remove(&name) {
+                            assert_eq!(names.expire(slot), Some(cause));
+                        }
+                    }
+                    _ => _ = model.insert(name, (names.arm(name, cause), cause)),
+                }
+                assert_eq!(names.timers.slots() - names.timers.tombstones(), model.len());
+                let newest = model.values().max().map(|(slot, _)| (*slot, 0));
+                assert_eq!(names.timers.find(N1, |_| true), newest);
+            }
+        }
     }
 
     #[test]

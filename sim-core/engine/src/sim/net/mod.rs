@@ -13,6 +13,7 @@ pub(crate) mod script;
 mod send;
 mod transit;
 
+use std::cell::OnceCell;
 use std::rc::Rc;
 
 use kernel::id::NodeId;
@@ -43,7 +44,9 @@ pub(crate) struct NetworkState {
     queued: TransmitQueues,
     /// Copies that are waiting for a partition to heal.
     held: Vec<HeldMessage>,
-    keys: NetworkKeys,
+    seed: u64,
+    delay_key: DrawKey,
+    keys: OnceCell<NetworkKeys>,
     /// Whether the network model is stateless and the same for all channels.
     is_uniform: bool,
     /// Whether the network is uniform and only delays messages. Always `false` in real-time mode.
@@ -66,7 +69,6 @@ impl NetworkState {
     pub(crate) fn new(setup: &Setup, is_real_time: bool) -> NetworkState {
         let only_delays = setup.network.only_delays() && !is_real_time;
         let is_omission = |fault: &Fault| matches!(fault.action, Action::Omit { .. });
-        let key = |purpose| DrawKey::new(setup.seed, purpose);
         NetworkState {
             is_uniform: setup.network.is_uniform(),
             only_delays,
@@ -79,14 +81,23 @@ impl NetworkState {
             send_counts: SendCounts::default(),
             queued: TransmitQueues::new(),
             held: Vec::new(),
-            keys: NetworkKeys {
-                loss: key(Purpose::Loss),
-                duplicate: key(Purpose::Duplicate),
-                delay: key(Purpose::Delay),
-                burst: key(Purpose::Burst),
-                corrupt: key(Purpose::Corrupt),
-            },
+            seed: setup.seed,
+            delay_key: DrawKey::new(setup.seed, Purpose::Delay),
+            keys: OnceCell::new(),
         }
+    }
+
+    /// Returns the keys. They are derived on first use, because that takes as long as a few messages.
+    #[inline]
+    fn keys(&self) -> NetworkKeys {
+        let key = |purpose| DrawKey::new(self.seed, purpose);
+        *self.keys.get_or_init(|| NetworkKeys {
+            loss: key(Purpose::Loss),
+            duplicate: key(Purpose::Duplicate),
+            delay: self.delay_key,
+            burst: key(Purpose::Burst),
+            corrupt: key(Purpose::Corrupt),
+        })
     }
 
     /// Resets to an empty network with a new setup, and keeps the allocations for messages in flight.

@@ -83,7 +83,7 @@ impl AnyEngine<'_> {
                 self.set_expected_copies(slot, 1);
                 ScheduledEvent::Message(slot)
             };
-        let key = self.net.keys.delay;
+        let key = self.net.delay_key;
         let draws = key.at(u64::from(from.0), u64::from(transmission.ordinal));
         let delay = self.net.model.default_channel.latency.sample(draws, to.0);
         self.activity.set(Activity::Queue);
@@ -171,7 +171,7 @@ impl AnyEngine<'_> {
         let arrivals = match receivers.id_ranges() {
             _ if self.step_inputs.is_some() => self.transmit_unchanged(from, receivers, slot),
             Some(ranges) if is_uniform && self.net.only_delays => {
-                let key = self.net.keys.delay;
+                let key = self.net.delay_key;
                 let draws = key.at(u64::from(from.0), u64::from(ordinal));
                 self.activity.set(Activity::Queue);
                 self.scheduler.schedule_multicast(

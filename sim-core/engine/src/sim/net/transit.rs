@@ -55,7 +55,7 @@ impl AnyEngine<'_> {
         else {
             unreachable!("a uniform network should have Bernoulli loss")
         };
-        let keys = self.net.keys;
+        let keys = self.net.keys();
         let delay = keys.delay.at(sender, ordinal);
         let loss = (!loss_probability.is_never()).then(|| keys.loss.at(sender, ordinal));
         // A duplicate samples its delay with a separate key, so that the delay of the original is unaffected.
@@ -218,7 +218,7 @@ impl AnyEngine<'_> {
         if let Some(fault) = partition.filter(|_| !network.buffer_during_partition) {
             return Err(DropReason::Partitioned(fault));
         }
-        let keys = self.net.keys;
+        let keys = self.net.keys();
         // Loss occurs after transmission, so a lost message still consumes bandwidth.
         let is_lost = self.net.channels.is_lost(departure, &keys, model, copy);
         if self.filter_fault(copy, model.fault_numbers.loss, is_lost) {
@@ -330,7 +330,7 @@ impl AnyEngine<'_> {
                 Some(at) => now.max(SimTime::ZERO.after(*at)),
                 None => {
                     let sender = u64::from(from.0) | if is_duplicate { SECOND_DRAW } else { 0 };
-                    let draws = self.net.keys.delay.at(sender, ordinal);
+                    let draws = self.net.delay_key.at(sender, ordinal);
                     now.after(network.channel_model(from, to).latency.sample(draws, to.0))
                 }
             };
@@ -363,7 +363,7 @@ impl AnyEngine<'_> {
             ordinal,
             ..
         } = copy;
-        let (sender, keys) = (u64::from(from.0), self.net.keys);
+        let (sender, keys) = (u64::from(from.0), self.net.keys());
         let recorded = model.recorded.as_ref();
         let recorded = recorded.map(|recorded| recorded.trace.delay_and_loss(departure).0);
         let distance = network.distances.between(from, to);
@@ -421,7 +421,7 @@ impl AnyEngine<'_> {
             .value(ValueRef::Message(original.body))
             .encode();
         let bits = 8 * bytes.len() as u64;
-        let key = self.net.keys.corrupt;
+        let key = self.net.keys().corrupt;
         let draws = key.at(u64::from(from.0) | SECOND_DRAW, ordinal);
         let bit = if bits == 0 {
             0

@@ -7,6 +7,7 @@ mod environment;
 pub(crate) mod fault_state;
 mod lifecycle;
 
+use std::cell::OnceCell;
 use std::collections::BTreeMap;
 
 use kernel::id::NodeId;
@@ -33,7 +34,8 @@ pub(crate) struct Processes {
     down: BTreeMap<NodeId, DownState>,
     /// Number of inputs that are queued or in progress at busy nodes.
     pending_inputs: usize,
-    keys: NodeFaultKeys,
+    seed: u64,
+    keys: OnceCell<NodeFaultKeys>,
     /// Nodes that process expired timers first after a pause.
     timers_first: NodeBitSet,
 }
@@ -70,7 +72,6 @@ struct NodeFaultKeys {
 impl Processes {
     /// Creates the state for `nodes` healthy nodes.
     pub(crate) fn new(nodes: u32, seed: u64, timers_first: NodeBitSet) -> Processes {
-        let key = |purpose| DrawKey::new(seed, purpose);
         Processes {
             flags: vec![NodeFlags::default(); nodes as usize],
             incarnations: LazyCounters::default(),
@@ -78,14 +79,21 @@ impl Processes {
             fault_state: BTreeMap::new(),
             down: BTreeMap::new(),
             pending_inputs: 0,
-            keys: NodeFaultKeys {
-                omission: key(Purpose::Omission),
-                adversary: key(Purpose::Adversary),
-                processing: key(Purpose::Processing),
-                storage: key(Purpose::Storage),
-            },
+            seed,
+            keys: OnceCell::new(),
             timers_first,
         }
+    }
+
+    /// Returns the keys. They are derived on first use, because most runs need none.
+    fn keys(&self) -> NodeFaultKeys {
+        let key = |purpose| DrawKey::new(self.seed, purpose);
+        *self.keys.get_or_init(|| NodeFaultKeys {
+            omission: key(Purpose::Omission),
+            adversary: key(Purpose::Adversary),
+            processing: key(Purpose::Processing),
+            storage: key(Purpose::Storage),
+        })
     }
 
     #[inline]
@@ -268,7 +276,7 @@ impl Processes {
         let mut dropping_faults = (0..)
             .zip(omissions.iter())
             .filter(|(index, (omission, _))| {
-                let draws = self.keys.omission.at(stream | index << 40, ordinal);
+                let draws = self.keys().omission.at(stream | index << 40, ordinal);
                 draws.chance(receiver.0, probability(omission))
             });
         dropping_faults.next().map(|(_, (_, fault))| fault)
