@@ -17,3 +17,6 @@ pub use message::parse_node;
 pub use ports::{External, JsonPort};
 pub use process::Mode;
 pub use servers::ServersSettings;
+
+/// The source of `stormglass.py`, the library for nodes in [`Mode::Library`].
+pub const PYTHON_LIBRARY: &str = include_str!("../python/stormglass.py");

@@ -292,16 +292,28 @@ fn misbehaving_programs_are_reported() {
 }
 
 #[test]
+fn generated_node_runs_and_is_never_overwritten() {
+    if !has_python() {
+        return;
+    }
+    let project = Project::with_script("");
+    project.expect("new node relay", 0, &["stormglass run relay/relay.ron"]);
+    project.expect("run relay/relay.ron", 0, &["PASS   3 of 3"]);
+    project.expect("new node relay", 2, &["already exists"]);
+    project.expect("new node ../relay", 2, &["not a valid"]);
+}
+
+#[test]
 fn library_node_implements_a_standard_port() {
     if !has_python() {
         return;
     }
-    let project = Project::with_python(&repository_file("examples/nodes/python/multicast.py"));
+    let project = Project::with_python(&repository_file("commands/template/python/node.py"));
     project.write(
         "stormglass.py",
-        &repository_file("adapter/python/stormglass.py"),
+        &repository_file("adapter/external/python/stormglass.py"),
     );
-    let scenario = repository_file("examples/nodes/python/multicast.ron");
+    let scenario = repository_file("commands/template/python/scenario.ron");
     project.write("s.ron", &scenario.replace("\"python3\"", "\"./node\""));
     project.expect("run s.ron --check-determinism", 0, &["PASS   3 of 3"]);
     project.expect("run s.ron --variant bug", 1, &["✘ eventually agreement"]);
@@ -344,7 +356,7 @@ node.run()
     );
     project.write(
         "stormglass.py",
-        &repository_file("adapter/python/stormglass.py"),
+        &repository_file("adapter/external/python/stormglass.py"),
     );
     project.write_scenario(
         "mode: Library",
@@ -391,7 +403,7 @@ fn bundle_starts_no_program_without_permission() {
         Project::with_python("open('started', 'w')\nfrom stormglass import Node\nNode().run()");
     project.write(
         "stormglass.py",
-        &repository_file("adapter/python/stormglass.py"),
+        &repository_file("adapter/external/python/stormglass.py"),
     );
     project.write_scenario("mode: Library", "");
     project.expect(

@@ -1,5 +1,7 @@
-//! `stormglass new`: creates a scenario or a protocol crate from a template.
+//! `stormglass new`: creates a scenario, a protocol crate or a Python node from a template.
 
+#[cfg(feature = "external")]
+mod node;
 mod protocol;
 mod scenario;
 
@@ -32,9 +34,15 @@ pub enum NewCommand {
         /// Port that the protocol implements
         #[arg(long, default_value = "multicast")]
         port: protocol::PortTemplate,
-        /// Path or Git URL of Stormglass [default: the checkout that contains the current directory or this program]
+        /// Path or Git URL of Stormglass [default: the current checkout, this program's checkout, or this version on crates.io]
         #[arg(long, value_name = "PATH|GIT")]
         stormglass: Option<String>,
+    },
+    /// Create a small protocol in Python, with a scenario
+    #[cfg(feature = "external")]
+    Node {
+        /// Name of the scenario and of its new directory
+        name: String,
     },
 }
 
@@ -57,5 +65,7 @@ pub fn new(out: Console, registry: &Registry, command: &NewCommand) -> Result<Ex
             port,
             stormglass,
         } => protocol::create_protocol_crate(out, registry, name, *port, stormglass.as_deref()),
+        #[cfg(feature = "external")]
+        NewCommand::Node { name } => node::create_python_node(out, name),
     }
 }

@@ -108,21 +108,16 @@ pub fn create_protocol_crate(
         );
         return Err(Error::usage(message));
     }
-    let (dependency_source, reason) = match source {
-        Some(location) => (
-            DependencySource::parse(location),
-            format!("`{location}` is not a checkout"),
-        ),
-        None => {
-            let reason = "neither the current directory nor this program is inside a checkout";
-            (find_checkout(), reason.to_owned())
-        }
-    };
-    let Some(source) = dependency_source else {
-        let message = format!(
-            "the new crate depends on Stormglass, but {reason}; pass `--stormglass PATH` or a Git URL"
-        );
-        return Err(Error::usage(message));
+    let source = match source {
+        Some(location) => DependencySource::parse(location).ok_or_else(|| {
+            Error::usage(format!(
+                "the new crate depends on Stormglass, but `{location}` is not a checkout; pass `--stormglass PATH` or a Git URL"
+            ))
+        })?,
+        None => find_checkout().unwrap_or_else(|| {
+            out.note("note: no checkout was found, so the crate needs this version of Stormglass on crates.io; see `--stormglass`");
+            DependencySource::Registry
+        }),
     };
     names.write(port, &source)?;
     out.print(format_args!(
@@ -140,6 +135,8 @@ enum DependencySource {
     Path(PathBuf),
     /// A Git repository.
     Git(String),
+    /// The published crate with the version of this program.
+    Registry,
 }
 
 impl DependencySource {
@@ -159,17 +156,20 @@ impl DependencySource {
                 format!("path = {:?}", dir.join("cli").display().to_string())
             }
             DependencySource::Git(url) => format!("git = {url:?}"),
+            DependencySource::Registry => format!("version = {:?}", env!("CARGO_PKG_VERSION")),
         }
     }
 }
 
-/// Returns the checkout that contains the current directory or this program.
+/// Returns the checkout that contains the current directory, this program or the source of this program.
 fn find_checkout() -> Option<DependencySource> {
     let here = env::current_dir().ok();
     let program = env::current_exe().and_then(dunce::canonicalize).ok();
+    let source = PathBuf::from(env!("CARGO_MANIFEST_DIR"));
     let ancestors = here
         .iter()
         .chain(&program)
+        .chain([&source])
         .flat_map(|path| path.ancestors());
     ancestors
         .map(Path::to_owned)

@@ -102,7 +102,7 @@ pub fn copy_builtin(
 
 /// Returns `name` without the `.ron` extension. Fails unless `name` is valid both as a file name and as a scenario
 /// name.
-fn validate_name(name: &str) -> Result<&str, Error> {
+pub(super) fn validate_name(name: &str) -> Result<&str, Error> {
     let is_allowed = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.');
     if name.starts_with(|c: char| c.is_ascii_alphanumeric()) && name.chars().all(is_allowed) {
         if !scenarios::storage::run_directory::is_portable_file_name(name) {
@@ -117,7 +117,7 @@ fn validate_name(name: &str) -> Result<&str, Error> {
 }
 
 /// Writes a new file.
-fn create_file(path: &str, text: &str) -> Result<(), Error> {
+pub(super) fn create_file(path: &str, text: &str) -> Result<(), Error> {
     let file = OpenOptions::new().write(true).create_new(true).open(path);
     match file.and_then(|mut writer| writer.write_all(text.as_bytes())) {
         Err(error) if error.kind() == ErrorKind::AlreadyExists => Err(already_exists(path)),

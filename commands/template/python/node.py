@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Eager reliable broadcast (Cachin, Guerraoui and Rodrigues, algorithm 3.3), written with `stormglass.py`.
 
 With `--bug`, nodes do not relay messages, so a sender that crashes can reach only some of them.
