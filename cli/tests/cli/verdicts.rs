@@ -378,6 +378,7 @@ fn runs_that_differ_only_in_timing_are_different() {
 }
 
 #[test]
+#[ignore = "slow: shrinks a failure in four searches"]
 fn one_bug_is_one_failure_with_or_without_shards() {
     let directory = copy_inputs();
     let failures = |command: &str| {

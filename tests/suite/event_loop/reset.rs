@@ -176,7 +176,7 @@ fn sim(setup: Setup) -> Sim<'static, AllEffects> {
             }),
             nodes: vec![NodeId(0), NodeId(3)],
             request: Payload(0),
-            nth_request: |_, n| Payload(2 * u32::try_from(n).unwrap()),
+            nth_request: |_, n| Payload(2 * u32::try_from(n).expect("the value should be valid")),
         });
     }
     sim.watch(Box::new(Quiescence::default()), SimDuration::from_secs(1));
