@@ -138,12 +138,14 @@ impl Host {
         if self.machine.has_mapped_files() {
             fx.mark("mapped_file_kept");
         }
-        let losses = self
+        let mut losses = self
             .machine
             .lose_power(random_seed(fx))
             .unwrap_or_else(|error| {
                 abort(format!("cannot undo the writes of {}: {error}", self.name))
             });
+        // An explanation shows only the first few files.
+        losses.sort_by_key(|it| std::cmp::Reverse(it.bytes));
         for LostWrites { path, bytes } in losses {
             fx.mark("unsynced_writes_lost");
             fx.env().log.push(format!(

@@ -204,11 +204,13 @@ impl<'a> Selection<'a> {
             .iter()
             .filter(|it| it.kind.fields().fault.is_some() && it.kind.fields().msg.is_none());
         for fault in ends(faults, 6, 6) {
-            self.add(
-                effects(trace, fault)
-                    .filter(|it| matches!(it.kind, Kind::Log(_)))
-                    .chain([fault]),
-            );
+            let logs =
+                Vec::from_iter(effects(trace, fault).filter(|it| matches!(it.kind, Kind::Log(_))));
+            self.add(logs.iter().copied().take(2).chain([fault]));
+            // A power loss can damage dozens of files, so the third line stands for all the others.
+            if let [_, _, third, others @ ..] = &logs[..] {
+                self.events.insert(third.id, 1 + others.len());
+            }
         }
     }
 
