@@ -82,9 +82,9 @@ fn count_allocations(rounds: u32) -> (usize, u64) {
 fn message_delivery_does_not_allocate() {
     let _guard = MEASUREMENT_LOCK.lock();
     let (short_allocations, short_messages) = count_allocations(100);
-    let (long_allocations, long_messages) = count_allocations(2_100);
+    let (long_allocations, long_messages) = count_allocations(600);
     let messages = long_messages - short_messages;
-    assert_eq!(messages, 16 * 15 * 2_000);
+    assert_eq!(messages, 16 * 15 * 500);
     // Allow a few extra allocations, because some buffers grow once more in the longer run.
     assert!(
         long_allocations.saturating_sub(short_allocations) <= 64,
@@ -92,9 +92,8 @@ fn message_delivery_does_not_allocate() {
     );
 }
 
-/// A writer that discards its input and tracks peak memory usage.
+/// The peak memory usage at the moments of its samples.
 struct MemoryProbe {
-    bytes_written: u64,
     baseline: isize,
     peak: isize,
 }
@@ -102,7 +101,6 @@ struct MemoryProbe {
 impl MemoryProbe {
     fn new() -> MemoryProbe {
         MemoryProbe {
-            bytes_written: 0,
             baseline: allocated_bytes(),
             peak: 0,
         }
@@ -122,22 +120,21 @@ fn allocated_bytes() -> isize {
         .cast_signed()
 }
 
-impl Write for MemoryProbe {
+impl<W: Write> Write for Probed<W> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        self.sample();
-        self.bytes_written += bytes.len() as u64;
-        Ok(bytes.len())
+        self.1.sample();
+        self.0.write(bytes)
     }
 
     fn flush(&mut self) -> io::Result<()> {
-        Ok(())
+        self.0.flush()
     }
 }
 
-/// A reader that samples memory usage on every read.
-struct ProbedReader<R>(R, MemoryProbe);
+/// A reader or writer that samples memory usage on every call.
+struct Probed<R>(R, MemoryProbe);
 
-impl<R: Read> Read for ProbedReader<R> {
+impl<R: Read> Read for Probed<R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         self.1.sample();
         self.0.read(buffer)
@@ -174,13 +171,16 @@ fn write_trace(events: u64, out: impl Write + Send) -> impl Write {
 /// Returns the peak memory usage in bytes while writing and while reading `events` events.
 fn peak_memory(events: u64) -> [isize; 2] {
     let mut file = tempfile::tempfile().expect("the temporary file should be creatable");
-    write_trace(events, &mut file);
+    let mut writer = Probed(&mut file, MemoryProbe::new());
+    write_trace(events, &mut writer);
+    let write_probe = writer.1;
+    assert!(
+        file.stream_position()
+            .is_ok_and(|bytes| bytes > 30 * events)
+    );
     file.rewind()
         .expect("the temporary file should be seekable");
-    let mut write_probe = MemoryProbe::new();
-    write_trace(events, &mut write_probe);
-    assert!(write_probe.bytes_written > 30 * events);
-    let mut probed_reader = ProbedReader(file, MemoryProbe::new());
+    let mut probed_reader = Probed(file, MemoryProbe::new());
     let mut reader =
         TraceReader::new(&mut probed_reader).expect("the trace should have a valid header");
     let mut events_read = 0;

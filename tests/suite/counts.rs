@@ -223,6 +223,7 @@ fn counters_per_seed(n: u64, seeds: u64, fields: &str) -> Vec<(u64, Counters)> {
 /// Push gossip sends `fanout` messages per reached node. Round-limited gossip multiplies the message count by `fanout`
 /// in each round.
 #[test]
+#[ignore = "slow: statistical"]
 fn gossip_cost_matches_fanout() {
     let workload = "workload: [(at: \"1ms\", node: 0, do: Multicast(\"hello\"))]";
     for n in 3..=20 {

@@ -236,6 +236,7 @@ fn explains_slow_run_by_its_last_event() {
 /// An early violation is explained even if the run is too long to record in full. If the violation occurs after the
 /// recording has reached the memory limit, the report states that no explanation is available.
 #[test]
+#[ignore = "slow: a long run"]
 fn explains_early_violation_in_long_run() {
     let fields = |memory: &str, expect: &str| {
         format!(

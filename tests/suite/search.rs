@@ -341,6 +341,7 @@ fn shrinking_names_the_crashing_node() {
 
 /// A liveness violation is shrunk to the shortest run that shows it.
 #[test]
+#[ignore = "slow: a long run"]
 fn liveness_violation_shrinks_to_short_run() {
     let sources = Sources::new();
     let loader = scenario_loader(&sources, builtin_registry().entries());

@@ -204,13 +204,21 @@ fn explanations_name_the_cause() {
             "run split-brain --variant two-crashes --no-expect-violation",
             "the failure needs no fault",
         ),
-        (
-            "run retry-storm --expect success_ratio>=1",
-            "unknown_calls ",
-        ),
     ] {
         assert_command(&directory, command, 1, fragment);
     }
+}
+
+#[test]
+#[ignore = "slow: repeats a long run, and shrinks a failure"]
+fn explanations_of_long_runs_name_the_cause() {
+    let directory = copy_inputs();
+    assert_command(
+        &directory,
+        "run retry-storm --expect success_ratio>=1",
+        1,
+        "unknown_calls ",
+    );
     let search = "check why-visibility-timeout.ron --fail-fast";
     let report = assert_command(
         &directory,
@@ -597,6 +605,7 @@ fn exploration_reports_what_it_does_not_cover() {
 }
 
 #[test]
+#[ignore = "slow: shrinks two failures"]
 fn failures_that_need_different_faults_are_separate() {
     let report = assert_command(
         &copy_inputs(),

@@ -63,7 +63,7 @@ impl ProtocolSpec for ReplicatedServiceSettings {
         description: "linearizable RPC service replicated with Raft",
         messages: MessageComplexity::Approximate("2 per call, plus 2*(servers-1) for the log"),
         source: "Ongaro 2014; RIFL 2015",
-        layers: &["Client or Replica", "Raft beside", "IdentityLink"],
+        layers: &["Client or Replica", "Raft beside IdentityLink"],
         fault_model: FaultModel::CrashRecovery,
         // A paused client cannot end a call at its deadline.
         fault_free_only: &["deadline_respected"],

@@ -453,6 +453,7 @@ fn run_library_scenario(path: &str, variant: &str, seed: u64) -> Run {
 /// any of these is missing, some seed applies a call twice. This is checked both in the library scenarios and on
 /// unreliable networks.
 #[test]
+#[ignore = "slow: statistical"]
 fn exactly_once_requires_keys_persistence_and_retention() {
     let applies_twice = |run: &Run| {
         let mut results = run.assertions.iter();

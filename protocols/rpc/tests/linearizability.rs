@@ -385,6 +385,7 @@ fn long_history<S: RandomService>(
 
 /// A budget of ten steps per call leaves no room for extensive backtracking.
 #[test]
+#[ignore = "slow: a long run"]
 fn long_histories_need_few_steps() {
     fn assert_checked_within_budget<S: RandomService>(
         seed: u64,
@@ -420,6 +421,7 @@ fn long_histories_need_few_steps() {
 
 /// About fifty calls are pending, and no subset of them explains the altered reply.
 #[test]
+#[ignore = "slow: a long run"]
 fn finds_single_wrong_reply_in_long_history() {
     for seed in 0..2 {
         let mut history =

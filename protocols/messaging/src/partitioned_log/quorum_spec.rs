@@ -37,7 +37,7 @@ impl ProtocolSpec for QuorumLogSettings {
         description: "partitioned log replicated with Raft (Redpanda)",
         messages: MessageComplexity::Approximate("6 per record, plus 2*(brokers-1) per write"),
         source: "Ongaro 2014; Redpanda",
-        layers: &["Client or Broker", "Raft beside", "IdentityLink"],
+        layers: &["Client or Broker", "Raft beside IdentityLink"],
         fault_model: FaultModel::CrashRecovery,
         limit_marks: &["member_replaced"],
         warning_marks: &["poll_overdue", "offset_reset_to_latest", "offset_missing"],
