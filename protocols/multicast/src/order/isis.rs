@@ -18,7 +18,7 @@ use kernel::prelude::*;
 use kernel::text::Text;
 use macros::payload;
 
-use crate::any::{MULTICAST_LAYER, WRONG_MULTICAST_PROTOCOL};
+use crate::any::WRONG_MULTICAST_PROTOCOL;
 use crate::eager::DELIVERED_VIA_RELAY;
 use crate::{
     AnyMulticast, AnyMulticastMessage, BestEffort, Deliver, Multicast, MulticastKind,
@@ -267,7 +267,7 @@ impl ProtocolSpec for IsisSettings {
         description: "total order multicast by agreed priorities (ISIS)",
         messages: MessageComplexity::Exact(&[MessageCost::new("3*(n-1)", "3*n", "3")]),
         source: "Birman, Joseph 1987",
-        layers: &["Isis", "IdentityLink beside", MULTICAST_LAYER],
+        layers: &["Isis", "IdentityLink beside Basic | Eager | MajorityAck"],
         ..ProtocolInfo::DEFAULT
     };
     type Port = MulticastPort<Text, TotalOrder>;

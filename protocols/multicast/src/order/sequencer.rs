@@ -23,7 +23,7 @@ use kernel::prelude::*;
 use kernel::text::Text;
 use macros::payload;
 
-use crate::any::{MULTICAST_LAYER, WRONG_MULTICAST_PROTOCOL};
+use crate::any::WRONG_MULTICAST_PROTOCOL;
 use crate::eager::DELIVERED_VIA_RELAY;
 use crate::{
     AnyMulticast, AnyMulticastMessage, BestEffort, Deliver, Multicast, MulticastKind,
@@ -345,7 +345,10 @@ impl ProtocolSpec for SequencerSettings {
             MessageCost::new("n+1", "n+2", "3").arguments("variant: UUB"),
         ]),
         source: "Défago, Schiper, Urbán 2004",
-        layers: &["FixedSequencer", "IdentityLink beside", MULTICAST_LAYER],
+        layers: &[
+            "FixedSequencer",
+            "IdentityLink beside Basic | Eager | MajorityAck",
+        ],
         fault_free_only: &["validity", "agreement"],
         ..ProtocolInfo::DEFAULT
     };
