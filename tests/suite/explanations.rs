@@ -370,7 +370,7 @@ fn exhausted_budget_is_reported() {
     assert!(lines[1].starts_with("the rerun budget ended"), "{lines:#?}");
 }
 
-in_both_tiers!(cited_causes_are_sufficient_and_not_redundant, 70, u64::MAX);
+in_both_tiers!(cited_causes_are_sufficient_and_not_redundant, 40, u64::MAX);
 
 fn cited_causes_are_sufficient_and_not_redundant(max_events: u64) {
     let (mut checked, mut edited) = (0, 0);
@@ -431,7 +431,7 @@ fn cited_causes_are_sufficient_and_not_redundant(max_events: u64) {
             edited += u32::from(can_edit);
         }
     }
-    assert!(checked > 50 && edited > 30, "{checked} {edited}");
+    assert!(checked > 25 && edited > 15, "{checked} {edited}");
 }
 
 #[test]

@@ -165,8 +165,9 @@ def handle(body):
         let text = project.expect(&command, 0, &["3 IDs", "identical in both runs"]);
         text.split_once("fingerprint ").unwrap().1[..19].to_owned()
     };
-    assert_eq!(fingerprint(1), fingerprint(1));
-    assert_ne!(fingerprint(1), fingerprint(2));
+    let first = fingerprint(1);
+    assert_eq!(first, fingerprint(1));
+    assert_ne!(first, fingerprint(2));
 }
 
 #[test]
