@@ -99,6 +99,7 @@ pub fn run<Q: PriorityQueue>(load: Load) -> Sample {
             let build = || (Q::default(), vec![false; nodes as usize]);
             measure(build, |(queue, seen)| gossip(queue, seen))
         }
+        Load::Calls { .. } => unreachable!("a bare loop has no partitions"),
         Load::Log { nodes, commands } => measure(Q::default, |queue| log(queue, nodes, commands)),
     }
 }

@@ -4,6 +4,7 @@
 //! absolute values: background load affects all measurements of a round about equally.
 
 mod bare;
+mod calls;
 #[cfg(feature = "peers")]
 mod exploration;
 mod measure;
@@ -28,7 +29,7 @@ use report::Results;
 use subject::Subject;
 use workload::{ALL, Load, Workload};
 
-/// Runs five workloads on Stormglass, a bare event loop and other simulators.
+/// Runs six workloads on Stormglass, a bare event loop and other simulators.
 #[derive(Parser)]
 struct Arguments {
     /// Number of rounds. The tables show medians.

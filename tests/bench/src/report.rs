@@ -140,7 +140,7 @@ impl Results {
     fn row(&self, text: &mut String, cell: &Cell, bare: Option<&Cell>) {
         let ns = cell.ns();
         let min = ns.iter().copied().fold(f64::INFINITY, f64::min);
-        let times = bare.map_or(f64::NAN, |bare| ratio(cell, bare));
+        let times = bare.map_or("–".into(), |bare| format!("{:.2}", ratio(cell, bare)));
         let or_dash = |bytes: Option<f64>| bytes.map_or("–".into(), |b| format!("{b:.0}"));
         let setup = median(
             cell.samples
@@ -150,7 +150,7 @@ impl Results {
         );
         let _ = writeln!(
             text,
-            "| {:<11} | {:>10} | {:>15.1} | {:>3.0} | {:>6.2} | {:>8.1} | {:>6} | {:>11} | {:>8.2} |",
+            "| {:<11} | {:>10} | {:>15.1} | {:>3.0} | {:>6} | {:>8.1} | {:>6} | {:>11} | {:>8.2} |",
             cell.subject.name(),
             cell.samples[0].deliveries,
             median(ns),

@@ -79,6 +79,10 @@ pub fn run(load: Load, check_properties: bool) -> Sample {
                 finish(&mut sim)
             })
         }
+        Load::Calls { seconds } => measure(
+            || crate::calls::simulation(seconds),
+            |mut sim| finish(&mut sim),
+        ),
         Load::Log { nodes, commands } => {
             let build = || {
                 Sim::new(with_leader(nodes, commands), |_| {
@@ -153,12 +157,12 @@ where
     }
 }
 
-fn ms(min: u64, max: u64) -> Delay {
+pub fn ms(min: u64, max: u64) -> Delay {
     let (min, max) = (SimDuration::from_millis(min), SimDuration::from_millis(max));
     Delay::Uniform { min, max }
 }
 
-fn setup(nodes: u32, latency: Delay) -> Setup {
+pub fn setup(nodes: u32, latency: Delay) -> Setup {
     let latency: Sampler = latency
         .sampler()
         .expect("the latency distribution is valid");

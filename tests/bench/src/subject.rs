@@ -31,6 +31,10 @@ pub enum Subject {
     Nexosim,
     #[cfg(feature = "peers")]
     Anysystem,
+    #[cfg(feature = "peers")]
+    Turmoil,
+    #[cfg(all(feature = "peers", madsim))]
+    Madsim,
 }
 
 impl Subject {
@@ -48,6 +52,10 @@ impl Subject {
         Subject::Nexosim,
         #[cfg(feature = "peers")]
         Subject::Anysystem,
+        #[cfg(feature = "peers")]
+        Subject::Turmoil,
+        #[cfg(all(feature = "peers", madsim))]
+        Subject::Madsim,
     ];
 
     /// The baseline loops. Ratios are relative to the faster one.
@@ -68,6 +76,10 @@ impl Subject {
             Subject::Nexosim => "nexosim",
             #[cfg(feature = "peers")]
             Subject::Anysystem => "anysystem",
+            #[cfg(feature = "peers")]
+            Subject::Turmoil => "turmoil",
+            #[cfg(all(feature = "peers", madsim))]
+            Subject::Madsim => "madsim",
         }
     }
 
@@ -84,11 +96,11 @@ impl Subject {
             } => (deliveries / 1_000_000, in_flight / 1_000_000, 1),
             Load::Eager { nodes } => (nodes as u64 * nodes as u64 / 1_000_000, 1, nodes / 1_000),
             Load::Gossip { nodes } => (3, 1, nodes / 1_000),
-            // The other simulators have no replicated log.
-            Load::Log { .. } => (u64::MAX, 0, 0),
+            // Only the subjects that name these workloads below implement them.
+            Load::Log { .. } | Load::Calls { .. } => (u64::MAX, 0, 0),
         };
         match self {
-            Subject::BareWheel | Subject::BareQueue => true,
+            Subject::BareWheel | Subject::BareQueue => !matches!(load, Load::Calls { .. }),
             Subject::Stormglass => pending < 10,
             // Only the multicast and gossip workloads run with property checkers.
             Subject::Watched => {
@@ -101,6 +113,10 @@ impl Subject {
             Subject::Nexosim => deliveries < 4 && nodes < 1_000,
             #[cfg(feature = "peers")]
             Subject::Anysystem => deliveries < 3 && nodes < 100,
+            #[cfg(feature = "peers")]
+            Subject::Turmoil => matches!(load, Load::Calls { .. }),
+            #[cfg(all(feature = "peers", madsim))]
+            Subject::Madsim => matches!(load, Load::Calls { .. }),
         }
     }
 
@@ -119,6 +135,10 @@ impl Subject {
             Subject::Nexosim => peers::nexosim::run(load),
             #[cfg(feature = "peers")]
             Subject::Anysystem => peers::anysystem::run(load),
+            #[cfg(feature = "peers")]
+            Subject::Turmoil => peers::turmoil::run(load),
+            #[cfg(all(feature = "peers", madsim))]
+            Subject::Madsim => peers::madsim::run(load),
         }
     }
 }

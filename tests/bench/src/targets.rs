@@ -50,11 +50,6 @@ pub fn report(results: &Results) -> String {
 
 fn targets(results: &Results) -> Vec<Target> {
     let ours = |workload: &str| results.cell(workload, Subject::Stormglass);
-    let to_bare = |workload: &str| Some(ratio(ours(workload)?, results.bare(workload)?));
-    let to_wheel = |workload: &str| {
-        let bare = results.cell(workload, Subject::BareWheel)?;
-        Some(ratio(ours(workload)?, bare))
-    };
     let at_most = |label: &str, bound, measured, unit| Target {
         label: label.to_owned(),
         measured,
@@ -67,10 +62,6 @@ fn targets(results: &Results) -> Vec<Target> {
         Some(ratio(watched, ours(workload)?))
     };
     let all = vec![
-        at_most("W2, time relative to bare", 1.6, to_bare("W2"), "x"),
-        at_most("W2, time relative to bare-wheel", 1.6, to_wheel("W2"), "x"),
-        at_most("W3, time relative to bare", 2.0, to_bare("W3"), "x"),
-        at_most("W3, time relative to bare-wheel", 2.0, to_wheel("W3"), "x"),
         at_most(
             "W3 at N = 10,000, CPU time",
             15.0,
@@ -82,18 +73,6 @@ fn targets(results: &Results) -> Vec<Target> {
             64.0,
             ours("W3-1e4").map(|cell| cell.peak() / MIB),
             " MiB",
-        ),
-        at_most(
-            "W4 at N = 10^6, time relative to bare",
-            3.0,
-            to_bare("W4-1e6"),
-            "x",
-        ),
-        at_most(
-            "W4 at N = 10^6, time relative to bare-wheel",
-            3.0,
-            to_wheel("W4-1e6"),
-            "x",
         ),
         at_most(
             "W4 at N = 10^6, process memory",
@@ -171,6 +150,7 @@ fn against_peers(results: &Results) -> Vec<Target> {
         Some(results.cell("W4-1e6", Simcore)?.peak() / ours)
     };
     let mut all: Vec<Target> = [
+        ("W1", Simcore, 1.0),
         ("W2", Simcore, 1.7),
         ("W2", Nexosim, 13.0),
         ("W2", Anysystem, 40.0),

@@ -1,4 +1,4 @@
-//! The five workloads and their sizes.
+//! The workloads and their sizes.
 
 use serde::{Deserialize, Serialize};
 
@@ -21,12 +21,15 @@ pub enum Load {
     /// A leader replicates one command per millisecond, and every follower acknowledges it: 2(N-1) messages per
     /// command, with a uniform delay of 1 to 10 ms.
     Log { nodes: u32, commands: u32 },
+    /// Closed-loop clients call one server, which is partitioned away once per second. See [`crate::calls`].
+    Calls { seconds: u64 },
 }
 
 impl Load {
     pub const fn nodes(self) -> u32 {
         match self {
             Load::PingPong { .. } => 2,
+            Load::Calls { .. } => crate::calls::CLIENTS + 1,
             Load::Hold { nodes, .. }
             | Load::Eager { nodes }
             | Load::Gossip { nodes }
@@ -55,7 +58,7 @@ const fn hold(in_flight: u32, deliveries: u64) -> Load {
     }
 }
 
-pub const ALL: [Workload; 10] = [
+pub const ALL: [Workload; 11] = [
     Workload {
         name: "W1",
         description: "ping-pong, N = 2",
@@ -125,5 +128,11 @@ pub const ALL: [Workload; 10] = [
             nodes: 5,
             commands: 20_000,
         }),
+    },
+    Workload {
+        name: "W6",
+        description: "request-response with partitions, N = 5",
+        load: Load::Calls { seconds: 300 },
+        quick: Some(Load::Calls { seconds: 30 }),
     },
 ];

@@ -26,7 +26,7 @@ impl Node {
         let nodes = self.load.nodes();
         let mut send = |to: u32| ctx.send(msg.clone(), self.names[to as usize].clone());
         match self.load {
-            Load::Log { .. } => unreachable!("W5 is not supported"),
+            Load::Log { .. } | Load::Calls { .. } => unreachable!("unsupported workload"),
             Load::PingPong { .. } => send(1 - self.me),
             Load::Hold { .. } => send(self.random.other(self.me, nodes)),
             Load::Eager { .. } => (0..nodes).filter(|to| *to != self.me).for_each(send),
@@ -64,7 +64,7 @@ pub fn run(load: Load) -> Sample {
     let build = || {
         let mut system = System::new(1);
         match load {
-            Load::Log { .. } => unreachable!("W5 is not supported"),
+            Load::Log { .. } | Load::Calls { .. } => unreachable!("unsupported workload"),
             Load::PingPong { .. } => system.network().set_delay(0.001),
             Load::Hold { .. } => system.network().set_delays(0.001, 0.009),
             Load::Eager { .. } | Load::Gossip { .. } => {
@@ -90,7 +90,7 @@ pub fn run(load: Load) -> Sample {
     measure(build, |(mut system, names)| {
         let message = || Message::new("Data", "7");
         let (starts, deliveries) = match load {
-            Load::Log { .. } => unreachable!("W5 is not supported"),
+            Load::Log { .. } | Load::Calls { .. } => unreachable!("unsupported workload"),
             Load::PingPong { deliveries } => (1, deliveries),
             Load::Hold {
                 in_flight,

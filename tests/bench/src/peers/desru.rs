@@ -47,7 +47,7 @@ fn forward(shared: &Shared, scheduler: &mut EventScheduler, me: u32) {
     let (load, random) = (world.load, &mut world.random);
     let nodes = load.nodes();
     match load {
-        Load::Log { .. } => unreachable!("W5 is not supported"),
+        Load::Log { .. } | Load::Calls { .. } => unreachable!("unsupported workload"),
         Load::PingPong { .. } => send(shared, scheduler, 1 - me, 1_000_000),
         Load::Hold { .. } => {
             let to = random.other(me, nodes);
@@ -80,7 +80,7 @@ pub fn run(load: Load) -> Sample {
     measure(build, |(mut scheduler, world)| {
         world.borrow_mut().seen[0] = true;
         let (starts, deliveries) = match load {
-            Load::Log { .. } => unreachable!("W5 is not supported"),
+            Load::Log { .. } | Load::Calls { .. } => unreachable!("unsupported workload"),
             Load::PingPong { deliveries } => (1, deliveries),
             Load::Hold {
                 in_flight,

@@ -2,5 +2,8 @@
 
 pub mod anysystem;
 pub mod desru;
+#[cfg(madsim)]
+pub mod madsim;
 pub mod nexosim;
 pub mod simcore;
+pub mod turmoil;

@@ -47,7 +47,7 @@ impl Node {
     async fn forward(&mut self, n: u32) {
         let nodes = self.load.nodes();
         match self.load {
-            Load::Log { .. } => unreachable!("W5 is not supported"),
+            Load::Log { .. } | Load::Calls { .. } => unreachable!("unsupported workload"),
             Load::PingPong { .. } => self.network.send((1 - self.me, n)).await,
             Load::Hold { .. } => {
                 let to = self.random.other(self.me, nodes);
@@ -79,7 +79,7 @@ impl Model for Router {}
 impl Router {
     fn route(&mut self, message: Message, context: &mut Context<Self>) {
         let ns = match self.load {
-            Load::Log { .. } => unreachable!("W5 is not supported"),
+            Load::Log { .. } | Load::Calls { .. } => unreachable!("unsupported workload"),
             Load::PingPong { .. } => 1_000_000,
             Load::Hold { .. } => self.latency.ns(&mut self.random).max(1),
             Load::Eager { .. } | Load::Gossip { .. } => self.random.uniform_ns(),
@@ -131,7 +131,7 @@ pub fn run(load: Load) -> Sample {
     };
     measure(build, |(mut sim, addresses)| {
         let (messages, deliveries) = match load {
-            Load::Log { .. } => unreachable!("W5 is not supported"),
+            Load::Log { .. } | Load::Calls { .. } => unreachable!("unsupported workload"),
             Load::Hold {
                 nodes,
                 in_flight,
