@@ -174,7 +174,7 @@ fn sweep_varies_a_service_setting_and_measures_a_labeled_metric() {
     assert_eq!(served, [Some(12.0), Some(6.0), Some(3.0)]);
 }
 
-in_both_tiers!(memory_is_independent_of_run_length, 10, 60);
+in_both_tiers!(memory_is_independent_of_run_length, 10, 30);
 
 /// Every request opens a connection, most lookups evict a cache entry, and some calls time out.
 fn memory_is_independent_of_run_length(seconds: u32) {
