@@ -54,7 +54,6 @@ impl ProgramSettings {
             path: self.program.clone(),
             directory: self.directory.clone(),
             is_reproducible: self.mode.effective() != Mode::RealTime,
-            is_server: false,
         }
     }
 

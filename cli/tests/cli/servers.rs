@@ -132,6 +132,20 @@ fn search_shrinks_and_explains_a_lost_write() {
 }
 
 #[test]
+fn an_explanation_lists_the_three_largest_losses() {
+    if !has_namespaces() {
+        return;
+    }
+    let project = store("lazy", r#"Crash(node: "db", at: "1.1s", for: "0.5s")"#);
+    let writes = "for name in range(30): open(f'/data/{name}', 'w').write('x' * 50_000)\n";
+    let program = repository_file("cli/tests/inputs/servers/store.py");
+    project.write("node.py", &format!("{writes}{program}"));
+    let report = project.expect("run s.ron", 1, &[]);
+    assert_eq!(report.matches("power loss: ").count(), 3, "{report}");
+    assert!(!report.contains("/data/log lost"), "{report}");
+}
+
+#[test]
 fn only_the_exit_of_a_working_server_is_a_failure() {
     if !has_namespaces() {
         return;
@@ -178,11 +192,18 @@ fn examples_are_valid_and_inapplicable_faults_are_not() {
         );
         project.expect("validate s.ron", 0, &[]);
     }
-    project.expect(
-        "run s.ron --set faults=[TornWrite(node:0)]",
-        2,
-        &["does not apply"],
-    );
+    for fault in [
+        "TornWrite(node:0)",
+        r#"Leave(node:0,at:"1s")"#,
+        "BrownOut(node:0,factor:2)",
+        "Byzantine(node:0,behavior:[Replay()])",
+    ] {
+        project.expect(
+            &format!("run s.ron --set faults=[{fault}]"),
+            2,
+            &["does not apply to `Servers`"],
+        );
+    }
     project.expect(
         "run s.ron --set nodes=3",
         2,

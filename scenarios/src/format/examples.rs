@@ -4,7 +4,7 @@ use super::read::describe;
 use crate::syntax::vocabulary::Word;
 
 /// Returns the examples as pairs of an option path and a complete scenario. Each scenario runs `EagerMulticast` on
-/// eight nodes. `Kill` is omitted, because it needs real servers.
+/// eight nodes. `Kill` is omitted, because that protocol does not support it.
 pub fn examples() -> impl Iterator<Item = (String, String)> {
     let mut seen: Vec<&Word> = Vec::new();
     let mut examples = Vec::new();

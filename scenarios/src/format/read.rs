@@ -215,27 +215,15 @@ fn read_variant(
     }
 }
 
-/// Reports the faults that apply only to real servers, or only to other protocols.
+/// Reports the faults that the protocol does not support.
 fn reject_inapplicable_faults(cx: &Context<'_>, scenario: &Scenario) {
-    use super::FaultKind::*;
+    let info = &scenario.protocol.entry.info;
     for fault in &scenario.faults {
-        let help = match (&fault.kind, scenario.protocol.hosting.runs_servers()) {
-            (Kill { .. }, false) => "use `Crash`",
-            (LostWrites { .. } | TornWrite { .. }, true) => {
-                "use `Crash`, which loses and tears unsynced writes"
-            }
-            (Leave { .. } | Churn { .. } | FullDisk { .. } | FailingDisk { .. }, true) => {
-                "use `Kill` or `Crash`"
-            }
-            (BrownOut { .. }, true) => "use `Slow` or `SlowDisk`",
-            (Byzantine { .. }, true) => "run a modified server in a separate group",
-            _ => continue,
+        let mut unsupported = info.unsupported_faults.iter();
+        let Some(&(name, help)) = unsupported.find(|(name, _)| *name == fault.kind.name()) else {
+            continue;
         };
-        let title = format!(
-            "`{}` does not apply to `{}`",
-            fault.kind.name(),
-            scenario.protocol.entry.info.name
-        );
+        let title = format!("`{name}` does not apply to `{}`", info.name);
         cx.report(Diagnostic::error(Code::S106, fault.span, title).help(help, Vec::new()));
     }
 }

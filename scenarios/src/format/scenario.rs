@@ -421,11 +421,11 @@ pub(super) fn parse_scenario(
             format!("{protocol_name}({protocol_field}: {})", ron.to_line()),
             protocol_name.to_owned(),
         ),
-        // Commands are too long for a headline.
+        // The settings of a black box describe a whole deployment, which is too long for a headline.
         Some(ron)
             if protocol
                 .as_ref()
-                .is_some_and(|it| it.hosting.runs_servers()) =>
+                .is_some_and(|it| it.entry.info.is_black_box) =>
         {
             (ron.to_line(), protocol_name.to_owned())
         }

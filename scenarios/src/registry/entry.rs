@@ -123,6 +123,12 @@ impl RegistryEntry {
                 "{protocol}: `INFO` names the unknown property `{name}`"
             );
         }
+        for (name, _) in info.unsupported_faults {
+            assert!(
+                crate::format::fault_kinds().any(|(known, _)| known == *name),
+                "{protocol}: `INFO` names the unknown fault `{name}`"
+            );
+        }
         for name in info.warning_marks {
             assert!(
                 self.warning_mark(name).is_some(),

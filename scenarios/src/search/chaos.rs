@@ -66,7 +66,7 @@ pub struct Chaos {
     pub(super) messages: Vec<String>,
     /// The string arguments of the workload, which a Byzantine node can replace.
     pub(super) payloads: Vec<String>,
-    /// The generator for real servers, which replaces the general one.
+    /// The generator for a black box, which replaces the general one.
     pub(super) timed_faults: Option<TimedFaults>,
     /// The reason why the baseline run could not be simulated, if there is one.
     pub hosting_error: Option<String>,
@@ -121,10 +121,10 @@ impl Chaos {
             || counters.writes > 0;
         let loses_messages_at_restart = scenario.links.is_tcp()
             && scenario.protocol.entry.required_links != LinkGuarantee::FairLoss;
-        let runs_servers = scenario.protocol.hosting.runs_servers();
+        let is_black_box = scenario.protocol.entry.info.is_black_box;
         let skip_reason = |family: FaultFamily| match family {
-            FaultFamily::TargetedDelays | FaultFamily::Byzantine if runs_servers => {
-                Some("the messages of servers are opaque")
+            FaultFamily::TargetedDelays | FaultFamily::Byzantine if is_black_box => {
+                Some("the protocol's messages are opaque")
             }
             FaultFamily::Crashes | FaultFamily::Byzantine if faulty == Some(0) => {
                 Some("`faulty` is 0")
@@ -214,7 +214,7 @@ impl Chaos {
             }),
             horizon,
             extended_horizon,
-            extended_stop: (!runs_servers && scenario.stop.at < extended_horizon.saturating_mul(2))
+            extended_stop: (!is_black_box && scenario.stop.at < extended_horizon.saturating_mul(2))
                 .then(|| recovery_time(scenario).saturating_add(extended_horizon)),
             event_limit: (baseline.metrics.events.saturating_mul(30) + 10_000)
                 .min(scenario.stop.events),
@@ -228,7 +228,7 @@ impl Chaos {
             timers,
             messages,
             payloads: workload_payloads(scenario),
-            timed_faults: runs_servers.then(|| TimedFaults::new(scenario)),
+            timed_faults: is_black_box.then(|| TimedFaults::new(scenario)),
             hosting_error: baseline.hosting_error().map(str::to_owned),
         }
     }

@@ -28,7 +28,7 @@ pub(super) struct Constraints {
     /// Whether an explicit list of deliveries is abandoned if it stays long. The ticks of a hosted protocol cannot be
     /// removed, so neither can most of its heartbeats, and the faults are then a better description of the failure.
     pub(super) limits_delivery_lists: bool,
-    /// Whether only the faults are reduced. A run of servers takes seconds, and any other change alters all its timing.
+    /// Whether only the faults are reduced. In a black box, any other change alters the timing of the whole run.
     pub(super) reduces_only_faults: bool,
     /// Whether the original run exceeded the protocol's fault tolerance.
     allows_too_many_faulty: bool,
@@ -74,7 +74,7 @@ impl Constraints {
         Constraints {
             allows_late_timers: !relies_on_timing || delays_timers(scenario),
             limits_delivery_lists: protocol.entry.is_opaque,
-            reduces_only_faults: protocol.hosting.runs_servers(),
+            reduces_only_faults: protocol.entry.info.is_black_box,
             allows_too_many_faulty: run.too_many_faulty.is_some(),
             requires_fault_free_run: is_fault_free_only && is_fault_free(run),
             marks: run.marks.keys().copied().collect(),

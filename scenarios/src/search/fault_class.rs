@@ -42,10 +42,10 @@ pub enum FaultClass {
     /// A node continues without its volatile state.
     #[display("a restart")]
     Restart,
-    /// The processes of a server are killed.
+    /// The application of a node stops, but the node stays up.
     #[display("a killed process")]
     Kill,
-    /// The machine of a server loses its unsynced writes.
+    /// A black box crashes and loses its unsynced writes.
     #[display("a power loss")]
     PowerLoss,
 }
@@ -72,7 +72,7 @@ impl FaultClass {
                 FaultClass::Membership
             }
             FaultKind::Kill { .. } => FaultClass::Kill,
-            FaultKind::Crash { .. } if scenario.protocol.hosting.runs_servers() => {
+            FaultKind::Crash { .. } if scenario.protocol.entry.info.is_black_box => {
                 FaultClass::PowerLoss
             }
             FaultKind::Crash { .. } => FaultClass::Crash,
@@ -178,9 +178,9 @@ fn classes_in(scenario: &Scenario, run: &Run) -> Vec<FaultClass> {
 /// Returns whether a run has `failure` and still needs its classes of fault, so that shrinking cannot turn a rare bug
 /// into a frequent one.
 pub(super) fn fails_for_same_reason(scenario: &Scenario, run: &Run, failure: &Failure) -> bool {
-    // Any fault changes the timing of a server, so its failure can appear to need more than it does.
+    // Any fault changes the timing of a black box, so its failure can appear to need more than it does.
     if failure.needs.is_empty()
-        || scenario.protocol.hosting.runs_servers()
+        || scenario.protocol.entry.info.is_black_box
         || !failure.occurs_in(run)
     {
         return failure.occurs_in(run);

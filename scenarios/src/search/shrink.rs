@@ -56,6 +56,8 @@ pub struct MinimizedScenario {
     pub is_minimal: bool,
     /// The failure that the scenario reproduces.
     pub failure: Failure,
+    /// That failure as the search classified it. Shrinking can show that it needs fewer classes of fault.
+    pub original_failure: Failure,
     pub(super) tree: RonValue,
     /// The run before shrinking.
     pub(super) original: RonValue,
@@ -96,6 +98,7 @@ impl MinimizedScenario {
     fn with_tree(&self, tree: RonValue) -> MinimizedScenario {
         MinimizedScenario {
             failure: self.failure.clone(),
+            original_failure: self.original_failure.clone(),
             tree,
             original: self.original.clone(),
             ..*self
@@ -206,14 +209,15 @@ pub fn shrink(
     );
     shrinker.show_implicated_settings(&mut tree);
     tree = loader.without_params(tree);
-    let mut failure = failure.clone();
+    let (original_failure, mut failure) = (failure.clone(), failure.clone());
     if let Some(minimized) = loader.read(&tree) {
-        if minimized.protocol.hosting.runs_servers() {
+        if minimized.protocol.entry.info.is_black_box {
             failure.needs.retain(|class| class.occurs_in(&minimized));
         }
         tree = name_fault_targets(tree, &minimized.names);
     }
     MinimizedScenario {
+        original_failure,
         runs: shrinker.runs,
         deliveries: shrinker.count_deliveries(&tree).unwrap_or_default(),
         is_minimal: !shrinker.is_stopped && shrinker.runs < runs_max,

@@ -1,6 +1,6 @@
-//! Generates the random faults of a run with real servers.
+//! Generates the random faults of a [black box](kernel::protocol_spec::ProtocolInfo::is_black_box).
 //!
-//! Their packets reveal nothing about their state, so faults start at random times instead of after events, as with a
+//! Its messages reveal nothing about its state, so faults start at random times instead of after events, as with a
 //! Jepsen nemesis. All faults end with the main workload, which leaves the rest of the run for recovery and final reads.
 
 use std::ops::Range;
@@ -25,6 +25,7 @@ pub(super) struct TimedFaults {
     /// The period of the first workload entry that has an end, or else the first half of the run, in nanoseconds.
     window: Range<u64>,
     nodes: u32,
+    /// The nodes that are not clients.
     servers: Vec<u32>,
 }
 

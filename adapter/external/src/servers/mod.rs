@@ -127,7 +127,6 @@ impl ServersSettings {
             path: SHELL.to_owned(),
             directory: self.directory.clone(),
             is_reproducible: true,
-            is_server: true,
         }
     }
 }
@@ -143,6 +142,17 @@ const fn node_at(address: Ipv4Addr) -> NodeId {
 impl ProtocolSpec for ServersSettings {
     const INFO: ProtocolInfo = ProtocolInfo {
         fault_model: FaultModel::CrashRecovery,
+        unsupported_faults: &[
+            ("LostWrites", "use `Crash`, which loses unsynced writes"),
+            ("TornWrite", "use `Crash`, which tears unsynced writes"),
+            ("Leave", "use `Kill` or `Crash`"),
+            ("Churn", "use `Kill` or `Crash` with `every`"),
+            ("FullDisk", "use `SlowDisk` or `Crash`"),
+            ("FailingDisk", "use `SlowDisk` or `Crash`"),
+            ("BrownOut", "use `Slow` or `SlowDisk`"),
+            ("Byzantine", "run a modified server in a separate group"),
+        ],
+        is_black_box: true,
         fault_free_only: &["total_availability"],
         limit_marks: &["mapped_file_kept"],
         template: Template {

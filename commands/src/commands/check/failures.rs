@@ -83,7 +83,7 @@ impl ScenarioCheck<'_> {
                 },
             };
             exit = exit.worst(run_exit);
-            self.report_related_failures(&group, &shrunk.failure, stats.runs);
+            self.report_related_failures(&group, &shrunk.original_failure, stats.runs);
             let minimized = Minimized {
                 file,
                 messages: shrunk.deliveries,

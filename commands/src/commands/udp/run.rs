@@ -78,7 +78,7 @@ pub fn run(out: Console, registry: &Registry, args: &UdpRunArgs) -> Result<Exit,
     let has_scenarios = !planned.is_empty();
     let mut selected = Vec::new();
     for planned in planned {
-        if planned.scenario.protocol.hosting.runs_servers() {
+        if planned.scenario.protocol.entry.info.is_black_box {
             return Err(Error::usage(format!(
                 "{}: servers run only in a simulation; use `run`",
                 planned.scenario.name

@@ -33,7 +33,7 @@ impl Explainer<'_> {
         if causes.list.is_empty()
             && !is_metric
             && !is_scripted
-            && !scenario.protocol.hosting.runs_servers()
+            && !scenario.protocol.entry.info.is_black_box
             && !plan::has_uniform_latency(scenario)
         {
             let latency = median(&scenario.network.latency);

@@ -100,7 +100,7 @@ fn fault(scenario: &Scenario, trace: &Trace, event: &TraceEvent, number: u32) ->
             format!("the processes of node {node} were killed")
         }
         (_, Some(FaultKind::Kill { .. })) => format!("the command of node {node} was restarted"),
-        (Kind::Crash(_), _) if scenario.protocol.hosting.runs_servers() => {
+        (Kind::Crash(_), _) if scenario.protocol.entry.info.is_black_box => {
             format!("node {node} lost power")
         }
         (Kind::Crash(_), _) => match wording.and_then(|it| it.stop_reason) {

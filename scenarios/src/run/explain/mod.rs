@@ -193,7 +193,7 @@ impl Explainer<'_> {
                     "{phrase}, {}",
                     self.outcome(&other)
                 )));
-                if scenario.protocol.hosting.runs_servers() {
+                if scenario.protocol.entry.info.is_black_box {
                     continue;
                 }
                 let other = other.trace.unwrap_or_default();
@@ -244,9 +244,9 @@ impl Explainer<'_> {
                 .flat_map(|it| it.explanation.clone()),
         );
         steps.extend(alternatives);
-        if scenario.protocol.hosting.runs_servers() {
+        if scenario.protocol.entry.info.is_black_box {
             steps.push(ExplanationStep::note(
-                "`stormglass trace --kinds log` prints the servers' logs",
+                "`stormglass trace --kinds log` prints the nodes' logs",
             ));
         }
         Ok(steps)
@@ -441,7 +441,7 @@ impl Explainer<'_> {
     }
 
     fn describe_events(&self, trace: &Trace, mut selection: Selection<'_>) -> Vec<ExplanationStep> {
-        if !self.scenario.protocol.hosting.runs_servers() {
+        if !self.scenario.protocol.entry.info.is_black_box {
             selection.add_history();
         }
         let step = |(id, count): (u64, usize)| {

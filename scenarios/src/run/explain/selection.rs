@@ -168,7 +168,7 @@ impl<'a> Selection<'a> {
             events: BTreeMap::new(),
             counted_by: BTreeMap::new(),
         };
-        if scenario.protocol.hosting.runs_servers() {
+        if scenario.protocol.entry.info.is_black_box {
             selection.add_visible_events();
             return selection;
         }

@@ -35,12 +35,6 @@ impl Hosting {
         }
     }
 
-    /// Returns whether the nodes run [servers](ExternalProgram::is_server).
-    #[must_use]
-    pub fn runs_servers(&self) -> bool {
-        self.program.as_ref().is_some_and(|it| it.is_server)
-    }
-
     /// Returns whether two runs with the same seed are expected to be identical.
     #[must_use]
     pub fn is_reproducible(&self) -> bool {
@@ -57,8 +51,6 @@ pub struct ExternalProgram {
     pub directory: std::path::PathBuf,
     /// Whether the program runs in virtual time. A run in real time cannot be repeated.
     pub is_reproducible: bool,
-    /// Whether the program has its own sockets and files, so that its messages and writes are opaque.
-    pub is_server: bool,
 }
 
 /// The payload of a panic with which a handler reports that it cannot run its third-party code, for example because

@@ -21,6 +21,12 @@ pub struct ProtocolInfo {
     /// The node failures that the protocol tolerates. A run reports a fault outside this model. With
     /// [`FaultModel::CrashRecovery`], `check --chaos` restarts nodes even if they persist nothing.
     pub fault_model: FaultModel,
+    /// Pairs of a fault that a scenario must not inject and the suggested alternative. The default lists `Kill`, which a
+    /// protocol has to [implement](crate::env::Kills).
+    pub unsupported_faults: &'static [(&'static str, &'static str)],
+    /// Whether only the operations and the logs of the nodes are meaningful, and not their messages, timers or writes. A
+    /// search then injects faults at random times and shrinks only those faults, and an explanation shows no messages.
+    pub is_black_box: bool,
     /// The properties that are guaranteed only in runs without message loss, late messages or crashes. When random
     /// faults are injected, these properties are not checked unless they are explicitly requested.
     pub fault_free_only: &'static [&'static str],
@@ -57,6 +63,8 @@ impl ProtocolInfo {
             source: "",
             layers: &[],
             fault_model: FaultModel::CrashStop,
+            unsupported_faults: &[("Kill", "use `Crash`")],
+            is_black_box: false,
             fault_free_only: &[],
             not_guaranteed: &[],
             warning_marks: &[],
