@@ -41,8 +41,7 @@ fn check_engine_reuse(max_events: u64) {
             .expect("the topology should not depend on the seed");
         let options = RunOptions {
             skip_explanations: true,
-            skip_recovery_times: true,
-            skip_fault_descriptions: true,
+            skip_details: true,
             ..RunOptions::default()
         };
         let fresh_run = run(reused.scenario(), options);

@@ -61,16 +61,16 @@ impl NodeSet {
     /// A random set uses one value from `draws` per member, starting at lane 0. A `Marked` set resolves to an empty
     /// list because its member is not known before the run.
     #[must_use]
-    pub fn resolve(&self, nodes: u32, draws: Draws) -> Vec<NodeId> {
+    pub fn resolve(&self, nodes: u32, draws: impl FnOnce() -> Draws) -> Vec<NodeId> {
         match self {
             NodeSet::One(node) => vec![NodeId(*node)],
             NodeSet::List(list) => list.iter().copied().map(NodeId).collect(),
             NodeSet::Range(first, last) => (*first..=*last).map(NodeId).collect(),
             NodeSet::All => (0..nodes).map(NodeId).collect(),
             NodeSet::First(count) => (0..*count).map(NodeId).collect(),
-            NodeSet::Count { count, except } => sample(nodes, *count, except, draws),
+            NodeSet::Count { count, except } => sample(nodes, *count, except, draws()),
             NodeSet::Fraction { fraction, except } => {
-                sample(nodes, fraction_of(*fraction, nodes), except, draws)
+                sample(nodes, fraction_of(*fraction, nodes), except, draws())
             }
             NodeSet::Marked(_) => Vec::new(),
         }
@@ -609,7 +609,7 @@ mod tests {
                 except: vec![0, 5, 9],
             };
             let nodes: Vec<u32> = set
-                .resolve(10, key.at(0, run))
+                .resolve(10, || key.at(0, run))
                 .into_iter()
                 .map(|node| node.0)
                 .collect();
@@ -646,7 +646,10 @@ mod tests {
             count: 10,
             except: vec![],
         };
-        assert_eq!(set.resolve(10, draws), NodeSet::All.resolve(10, draws));
+        assert_eq!(
+            set.resolve(10, || draws),
+            NodeSet::All.resolve(10, || draws)
+        );
     }
 
     #[test]
@@ -666,7 +669,11 @@ mod tests {
             NodeSet::Fraction { fraction, except },
             NodeSet::Marked("leader".to_owned()),
         ] {
-            assert_eq!(set.size(10), set.resolve(10, draws).len() as u64, "{set:?}");
+            assert_eq!(
+                set.size(10),
+                set.resolve(10, || draws).len() as u64,
+                "{set:?}"
+            );
         }
     }
 }

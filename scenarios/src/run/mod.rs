@@ -93,10 +93,9 @@ pub struct RunOptions {
     pub time_series: bool,
     /// Skips the explanation of violations.
     pub skip_explanations: bool,
-    /// Omits the time that each liveness property took to hold after the last repair, which is expensive to measure.
-    pub skip_recovery_times: bool,
-    /// Leaves the [descriptions](FaultReport::description) of the scenario's listed faults empty.
-    pub skip_fault_descriptions: bool,
+    /// Omits the details that only the report of a single run shows: recovery times, and the descriptions and notes of
+    /// faults.
+    pub skip_details: bool,
 }
 
 /// The overall result of a run.
@@ -298,7 +297,7 @@ fn run_on<'s>(
     options: RunOptions,
     sink: Option<&'s mut dyn TraceSink>,
 ) -> Run {
-    if options.skip_recovery_times {
+    if options.skip_details {
         engine.skip_recovery_times();
     }
     // A run that cannot be repeated is recorded in memory, so that its violations can be explained.
@@ -491,7 +490,9 @@ impl Evaluation {
         } = self;
         substitute_names(scenario, &mut assertions);
         let mut faults = plan::fault_reports(scenario, &outcome.faults, options);
-        fault_notes::annotate(scenario, &outcome, &mut faults);
+        if !options.skip_details {
+            fault_notes::annotate(scenario, &outcome, &mut faults);
+        }
         let too_many_faulty = too_many_faulty(scenario, &outcome);
         let vacuous = options.strict && faults.iter().any(FaultReport::is_vacuous);
         let verdict = match (&divergence, &panicked) {

@@ -70,8 +70,7 @@ impl Replications {
     pub(crate) fn run_with(&mut self, options: RunOptions) -> Run {
         let options = RunOptions {
             skip_explanations: true,
-            skip_recovery_times: true,
-            skip_fault_descriptions: true,
+            skip_details: true,
             ..options
         };
         // Such a run needs its own thread, and an engine cannot move between threads.

@@ -47,6 +47,11 @@ impl PackedStrings {
             .truncate(self.ends.last().map_or(0, |end| *end as usize));
     }
 
+    /// Returns the concatenation of all strings.
+    pub(super) fn concatenated(&self) -> &str {
+        &self.buffer
+    }
+
     #[inline]
     pub(super) fn get(&self, index: usize) -> &str {
         let start = index

@@ -86,6 +86,8 @@ impl RowBuilder {
     fn push_metric(&mut self, name: &str, value: Option<MetricValue>) {
         match value {
             None => self.push_json(name, "null"),
+            // Most counters are zero.
+            Some(MetricValue::Integer(0)) => self.push_json(name, "0"),
             Some(MetricValue::Integer(count)) => self.push_number(name, count),
             Some(ratio) => self.push_json(name, format_number(ratio.to_f64())),
         }
@@ -250,18 +252,29 @@ impl RunRow {
     /// Serializes the row as a JSON line without a trailing newline.
     #[must_use]
     pub fn to_json_line(&self) -> String {
-        json_object(self.names().zip(self.values.iter()))
+        self.unclosed_json_object() + "}"
     }
 
     /// Serializes the row for a shard file, with an extra `build` column.
     pub(super) fn line_with_build(&self, build: &str) -> String {
-        let mut json = String::new();
+        let mut json = self.unclosed_json_object() + ",\"" + BUILD + "\":";
         quote(&mut json, build);
-        json_object(
-            self.names()
-                .zip(self.values.iter())
-                .chain([(BUILD, json.as_str())]),
-        )
+        json + "}"
+    }
+
+    fn unclosed_json_object(&self) -> String {
+        let mut json = String::with_capacity(1000);
+        let has_plain_names = !needs_escaping(self.names.concatenated());
+        for (name, value) in self.names().zip(self.values.iter()) {
+            json.push(if json.is_empty() { '{' } else { ',' });
+            match has_plain_names {
+                true => json.extend(["\"", name, "\""]),
+                false => quote(&mut json, name),
+            }
+            json.push(':');
+            json.push_str(value);
+        }
+        json
     }
 
     /// Parses a shard file line into the row and its build. The build is empty if the line has none.
@@ -367,25 +380,16 @@ fn link_overhead(counters: &Counters) -> Option<f64> {
     })
 }
 
-/// Builds a JSON object from names and JSON-encoded values.
-fn json_object<'c>(columns: impl Iterator<Item = (&'c str, &'c str)>) -> String {
-    let mut json = String::with_capacity(1000);
-    columns.for_each(|(name, value)| {
-        json.push(if json.is_empty() { '{' } else { ',' });
-        quote(&mut json, name);
-        json.push(':');
-        json.push_str(value);
-    });
-    json.push('}');
-    json
+/// Returns whether `text` has a character that JSON escapes. The loop has no early exit, so that it is vectorized.
+fn needs_escaping(text: &str) -> bool {
+    text.bytes().fold(false, |found, byte| {
+        found | (byte < b' ') | (byte == b'"') | (byte == b'\\')
+    })
 }
 
 /// Appends `text` as a JSON string.
 fn quote(json: &mut String, text: &str) {
-    match text
-        .bytes()
-        .any(|byte| matches!(byte, ..b' ' | b'"' | b'\\'))
-    {
+    match needs_escaping(text) {
         true => json.push_str(&serde_json::Value::from(text).to_string()),
         false => {
             json.push('"');
@@ -477,9 +481,13 @@ fn deferrable_goal(result: &AssertionResult) -> Option<String> {
 pub(super) const VIOLATION_PREFIX: &str = "violation of ";
 
 /// Formats a number for JSON.
+#[expect(
+    clippy::cast_possible_truncation,
+    reason = "the number is a small integer"
+)]
 pub(super) fn format_number(number: f64) -> String {
     if number.fract() == 0.0 && number.abs() < 9e15 {
-        format!("{number:.0}")
+        (number as i64).to_string()
     } else {
         format!("{number:?}")
     }

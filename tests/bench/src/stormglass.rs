@@ -24,7 +24,7 @@ pub const GOSSIP_NODE_BYTES: usize = size_of::<Push<u32>>();
 pub fn run(load: Load, check_properties: bool) -> Sample {
     match load {
         Load::PingPong { deliveries } => {
-            let mut setup = setup(2, ms(1, 1));
+            let mut setup = setup(2, Delay::Fixed(SimDuration::from_millis(1)));
             setup.limits.max_events = 2 * deliveries;
             let program = |_| Forward {
                 nodes: 2,

@@ -77,6 +77,9 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
         let Role::Leader(leader) = &mut self.role else {
             return;
         };
+        if leader.reads.unconfirmed_rounds.is_empty() && leader.reads.waiting.is_empty() {
+            return;
+        }
         let acked_rounds = |member: &NodeId| match leader.peers.get(member) {
             Some(peer) => peer.acked_round,
             None if *member == me => leader.round,

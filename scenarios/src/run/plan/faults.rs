@@ -87,7 +87,9 @@ impl<'a> FaultPlanner<'a> {
         // All node sets are sampled with `Purpose::Selection`. Stream 0 is for faults, 1 for jobs, and 2 and 3 for
         // channels.
         let stream = if index == 0 { 0 } else { 3 + index };
-        let mut nodes = set.resolve(self.scenario.nodes, self.draws(Purpose::Selection, stream));
+        let mut nodes = set.resolve(self.scenario.nodes, || {
+            self.draws(Purpose::Selection, stream)
+        });
         nodes.retain(|node| Some(*node) != self.scenario.protocol.roles.fault_exempt);
         nodes
     }

@@ -68,7 +68,7 @@ pub(super) fn scheduled_job(scenario: &Scenario, index: usize) -> ScheduledJob {
     let duplicates = count_equal(before.map(|other| other.text.as_str()), &job.text);
     // The draws of a job are keyed by its text, not by its index.
     let key = draw_key(&job.text, duplicates);
-    let draws = DrawKey::new(scenario.seed, Purpose::Selection).at(1, key);
+    let draws = || DrawKey::new(scenario.seed, Purpose::Selection).at(1, key);
     let mut nodes = job.node.resolve(scenario.nodes, draws);
     nodes.retain(|node| scenario.protocol.roles.accepts_requests(*node));
     let (at, repeat) = match &job.schedule {
@@ -149,7 +149,7 @@ fn all_faults(scenario: &Scenario, options: &RunOptions) -> Vec<Option<FaultRepo
     let scenario_faults = scenario.faults.iter().enumerate().map(|(index, fault)| {
         Some(FaultReport {
             id: format!("faults[{}]", fault.index),
-            description: match options.skip_fault_descriptions {
+            description: match options.skip_details {
                 true => String::new(),
                 false => faults::describe(fault) + &faults::describe_selection(scenario, index),
             },
@@ -179,7 +179,9 @@ fn all_faults(scenario: &Scenario, options: &RunOptions) -> Vec<Option<FaultRepo
     for (number, fault) in (0..).zip(&mut all) {
         let Some(fault) = fault else { continue };
         fault.number = number;
-        fault.description = scenario.names.substitute(&fault.description);
+        if !options.skip_details {
+            fault.description = scenario.names.substitute(&fault.description);
+        }
     }
     all
 }

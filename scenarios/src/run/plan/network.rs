@@ -91,7 +91,7 @@ pub(super) fn network(scenario: &Scenario, latency: LatencyMode) -> sim::Network
             key.at(end, draw_key(&between.text, duplicates))
         };
         let set = |nodes: &crate::format::NodeSet, end| -> sim::NodeBitSet {
-            let nodes = nodes.resolve(scenario.nodes, draws(end));
+            let nodes = nodes.resolve(scenario.nodes, || draws(end));
             nodes.into_iter().collect()
         };
         // Streams 0 and 1 are used by faults and jobs.

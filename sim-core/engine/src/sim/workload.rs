@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 
 use kernel::id::NodeId;
-use kernel::random::{DrawKey, Purpose, Sampler};
+use kernel::random::{LazyDrawKey, Purpose, Sampler};
 use kernel::time::SimDuration;
 
 use super::setup::{Interarrival, Repeat};
@@ -25,7 +25,7 @@ pub(super) struct JobSchedule {
 pub(super) struct Workload {
     jobs: Vec<JobSchedule>,
     pub(super) seed: u64,
-    key: DrawKey,
+    key: LazyDrawKey,
     /// Number of requests issued or skipped so far, by job and node. Stored only for random or ramped intervals.
     request_counts: BTreeMap<(u32, NodeId), u64>,
 }
@@ -36,7 +36,7 @@ impl Workload {
         Workload {
             jobs: Vec::new(),
             seed,
-            key: DrawKey::new(seed, Purpose::Workload),
+            key: LazyDrawKey::new(seed, Purpose::Workload),
             request_counts: BTreeMap::new(),
         }
     }
@@ -49,7 +49,7 @@ impl Workload {
 
     /// Resets the jobs for a run with another seed.
     pub(super) fn reset(&mut self, seed: u64) {
-        self.key = DrawKey::new(seed, Purpose::Workload);
+        self.key = LazyDrawKey::new(seed, Purpose::Workload);
         self.seed = seed;
         self.request_counts.clear();
     }
@@ -224,6 +224,7 @@ impl Workload {
         // Each request uses one lane. There are only 2^32 lanes, so the high bits of `n` are added to the ordinal.
         let draws = self
             .key
+            .get()
             .at(u64::from(node.0), stream.wrapping_add(n >> u32::BITS));
         #[expect(
             clippy::cast_possible_truncation,

@@ -101,7 +101,7 @@ impl FailurePattern {
     /// Returns whether the node is up, is not excluded, and has never omitted a message or deviated from its algorithm.
     #[must_use]
     pub fn is_correct(&self, node: NodeId) -> bool {
-        self.faulty_since(node).is_none()
+        self.histories.is_empty() || self.faulty_since(node).is_none()
     }
 
     /// Returns the correct nodes in a cluster of `nodes` nodes.

@@ -221,7 +221,7 @@ impl Sampler {
     /// ```
     ///
     /// The result is rounded half up to nanoseconds, saturating on overflow, and then clamped to the bounds.
-    #[inline]
+    #[inline(always)] // Lets the caller skip the draws of a fixed delay.
     pub fn sample(&self, draws: Draws, lane: u32) -> SimDuration {
         let ns = match &self.kind {
             SamplerKind::Fixed => self.min_ns,

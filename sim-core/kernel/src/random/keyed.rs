@@ -1,5 +1,7 @@
 //! Keyed draws: a stateless, counter-based random function of (key, entity, ordinal, lane).
 
+use std::cell::OnceCell;
+
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{Rng, SeedableRng};
 
@@ -89,6 +91,34 @@ impl DrawKey {
         let a = mix((w ^ self.k1).wrapping_add(GOLDEN.wrapping_mul(ordinal)));
         let b = w ^ a.rotate_left(32);
         Draws { a, b }
+    }
+}
+
+/// A [`DrawKey`] that is derived on first use. Deriving a key costs as much as a message, and most runs need few keys.
+#[derive(Clone, Debug)]
+pub struct LazyDrawKey {
+    seed: u64,
+    purpose: Purpose,
+    key: OnceCell<DrawKey>,
+}
+
+impl LazyDrawKey {
+    /// Stores the arguments of [`DrawKey::new`].
+    #[must_use]
+    pub const fn new(seed: u64, purpose: Purpose) -> Self {
+        Self {
+            seed,
+            purpose,
+            key: OnceCell::new(),
+        }
+    }
+
+    /// Returns the key, and derives it if necessary.
+    #[inline]
+    pub fn get(&self) -> DrawKey {
+        *self
+            .key
+            .get_or_init(|| DrawKey::new(self.seed, self.purpose))
     }
 }
 

@@ -42,6 +42,6 @@ mod statistics;
 
 pub use delay::{Delay, DelayError, Sampler};
 pub use delay_filter::DelayFilter;
-pub use keyed::{DrawKey, Draws, Purpose, mix};
+pub use keyed::{DrawKey, Draws, LazyDrawKey, Purpose, mix};
 pub use normal::normal_quantile;
 pub use probability::{Probability, ProbabilityError};

@@ -60,12 +60,12 @@ impl Channels {
         let (sender, lane) = (u64::from(copy.from.0), copy.to.0);
         if let Some(RecordedChannel { trace, .. }) = &model.recorded {
             let (_, loss) = trace.delay_and_loss(now);
-            let draws = keys.loss.at(sender | SECOND_DRAW, copy.ordinal);
+            let draws = keys.loss.get().at(sender | SECOND_DRAW, copy.ordinal);
             if draws.chance(lane, loss) {
                 return true;
             }
         }
-        let draws = keys.loss.at(sender, copy.ordinal);
+        let draws = keys.loss.get().at(sender, copy.ordinal);
         match model.loss {
             Loss::Bernoulli(p) => draws.chance(lane, p),
             Loss::GilbertElliott {
@@ -74,7 +74,7 @@ impl Channels {
                 good,
                 bad,
             } => {
-                let transitions = keys.burst.at(sender, copy.ordinal);
+                let transitions = keys.burst.get().at(sender, copy.ordinal);
                 let channel = self.channels.entry((copy.from, copy.to)).or_default();
                 let p = if channel.in_bad_state {
                     to_good

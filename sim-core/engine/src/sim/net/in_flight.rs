@@ -156,7 +156,7 @@ impl InFlight {
 
     /// Inserts a unicast in compact form. Returns `false` if its size or number does not fit, in which case the caller
     /// must insert a full envelope. `depth` is the length of the causal chain that led to the message.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn insert_unicast(
         &mut self,
         body: u32,

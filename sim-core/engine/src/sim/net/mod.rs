@@ -13,11 +13,10 @@ pub(crate) mod script;
 mod send;
 mod transit;
 
-use std::cell::OnceCell;
 use std::rc::Rc;
 
 use kernel::id::NodeId;
-use kernel::random::{DrawKey, Purpose};
+use kernel::random::{DrawKey, LazyDrawKey, Purpose};
 
 use crate::sim::cluster::ValueRef;
 use crate::sim::faults::fault::{Action, Fault};
@@ -44,9 +43,8 @@ pub(crate) struct NetworkState {
     queued: TransmitQueues,
     /// Copies that are waiting for a partition to heal.
     held: Vec<HeldMessage>,
-    seed: u64,
     delay_key: DrawKey,
-    keys: OnceCell<NetworkKeys>,
+    keys: NetworkKeys,
     /// Whether the network model is stateless and the same for all channels.
     is_uniform: bool,
     /// Whether the network is uniform and only delays messages. Always `false` in real-time mode.
@@ -55,19 +53,19 @@ pub(crate) struct NetworkState {
     compact_unicasts: bool,
 }
 
-/// Keys for the random draws of the network model.
-#[derive(Clone, Copy, Debug)]
+/// Keys for the random draws of network faults.
+#[derive(Clone, Debug)]
 struct NetworkKeys {
-    loss: DrawKey,
-    duplicate: DrawKey,
-    delay: DrawKey,
-    burst: DrawKey,
-    corrupt: DrawKey,
+    loss: LazyDrawKey,
+    duplicate: LazyDrawKey,
+    burst: LazyDrawKey,
+    corrupt: LazyDrawKey,
 }
 
 impl NetworkState {
     pub(crate) fn new(setup: &Setup, is_real_time: bool) -> NetworkState {
         let only_delays = setup.network.only_delays() && !is_real_time;
+        let key = |purpose| LazyDrawKey::new(setup.seed, purpose);
         let is_omission = |fault: &Fault| matches!(fault.action, Action::Omit { .. });
         NetworkState {
             is_uniform: setup.network.is_uniform(),
@@ -81,23 +79,14 @@ impl NetworkState {
             send_counts: SendCounts::default(),
             queued: TransmitQueues::new(),
             held: Vec::new(),
-            seed: setup.seed,
             delay_key: DrawKey::new(setup.seed, Purpose::Delay),
-            keys: OnceCell::new(),
+            keys: NetworkKeys {
+                loss: key(Purpose::Loss),
+                duplicate: key(Purpose::Duplicate),
+                burst: key(Purpose::Burst),
+                corrupt: key(Purpose::Corrupt),
+            },
         }
-    }
-
-    /// Returns the keys. They are derived on first use, because that takes as long as a few messages.
-    #[inline]
-    fn keys(&self) -> NetworkKeys {
-        let key = |purpose| DrawKey::new(self.seed, purpose);
-        *self.keys.get_or_init(|| NetworkKeys {
-            loss: key(Purpose::Loss),
-            duplicate: key(Purpose::Duplicate),
-            delay: self.delay_key,
-            burst: key(Purpose::Burst),
-            corrupt: key(Purpose::Corrupt),
-        })
     }
 
     /// Resets to an empty network with a new setup, and keeps the allocations for messages in flight.

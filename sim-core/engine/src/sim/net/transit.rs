@@ -55,12 +55,12 @@ impl AnyEngine<'_> {
         else {
             unreachable!("a uniform network should have Bernoulli loss")
         };
-        let keys = self.net.keys();
-        let delay = keys.delay.at(sender, ordinal);
-        let loss = (!loss_probability.is_never()).then(|| keys.loss.at(sender, ordinal));
+        let delay = self.net.delay_key.at(sender, ordinal);
+        let loss =
+            (!loss_probability.is_never()).then(|| self.net.keys.loss.get().at(sender, ordinal));
         // A duplicate samples its delay with a separate key, so that the delay of the original is unaffected.
         let duplicate = (!duplication.is_never()).then(|| {
-            let key = keys.duplicate;
+            let key = self.net.keys.duplicate.get();
             (
                 key.at(sender, ordinal),
                 key.at(sender | SECOND_DRAW, ordinal),
@@ -218,9 +218,11 @@ impl AnyEngine<'_> {
         if let Some(fault) = partition.filter(|_| !network.buffer_during_partition) {
             return Err(DropReason::Partitioned(fault));
         }
-        let keys = self.net.keys();
         // Loss occurs after transmission, so a lost message still consumes bandwidth.
-        let is_lost = self.net.channels.is_lost(departure, &keys, model, copy);
+        let is_lost = self
+            .net
+            .channels
+            .is_lost(departure, &self.net.keys, model, copy);
         if self.filter_fault(copy, model.fault_numbers.loss, is_lost) {
             return Err(DropReason::Lost(model.fault_numbers.loss));
         }
@@ -228,7 +230,7 @@ impl AnyEngine<'_> {
             return Err(DropReason::Lost(script.number));
         }
         let is_corrupted = !model.corrupt.is_never() && {
-            let draws = keys.corrupt.at(u64::from(from.0), ordinal);
+            let draws = self.net.keys.corrupt.get().at(u64::from(from.0), ordinal);
             self.filter_fault(
                 copy,
                 model.fault_numbers.corrupt,
@@ -363,12 +365,14 @@ impl AnyEngine<'_> {
             ordinal,
             ..
         } = copy;
-        let (sender, keys) = (u64::from(from.0), self.net.keys());
+        let sender = u64::from(from.0);
         let recorded = model.recorded.as_ref();
         let recorded = recorded.map(|recorded| recorded.trace.delay_and_loss(departure).0);
         let distance = network.distances.between(from, to);
         let distance = distance.saturating_add(recorded.unwrap_or_default());
-        let delay = model.latency.sample(keys.delay.at(sender, ordinal), to.0);
+        let delay = model
+            .latency
+            .sample(self.net.delay_key.at(sender, ordinal), to.0);
         let delay = delay
             .saturating_add(distance)
             .saturating_add(copy.extra_delay);
@@ -389,11 +393,12 @@ impl AnyEngine<'_> {
         }
         let at = self.arrival_time(network, model, copy, departure, [delay, extra_delay]);
         let copies = self.schedule_arrival(to, at, slot);
-        let key = keys.duplicate;
-        let is_sampled = || key.at(sender, ordinal).chance(to.0, model.duplicate);
-        if model.duplicate.is_never()
-            || !self.filter_fault(copy, model.fault_numbers.duplicate, is_sampled())
-        {
+        if model.duplicate.is_never() {
+            return copies;
+        }
+        let key = self.net.keys.duplicate.get();
+        let is_sampled = key.at(sender, ordinal).chance(to.0, model.duplicate);
+        if !self.filter_fault(copy, model.fault_numbers.duplicate, is_sampled) {
             return copies;
         }
         self.record_duplicate(to, slot, model.fault_numbers.duplicate);
@@ -421,7 +426,7 @@ impl AnyEngine<'_> {
             .value(ValueRef::Message(original.body))
             .encode();
         let bits = 8 * bytes.len() as u64;
-        let key = self.net.keys().corrupt;
+        let key = self.net.keys.corrupt.get();
         let draws = key.at(u64::from(from.0) | SECOND_DRAW, ordinal);
         let bit = if bits == 0 {
             0

@@ -68,7 +68,7 @@ impl AnyEngine<'_> {
         if !self.processes.has_any_flag(node, NodeFlags::DISK) {
             return WriteStatus::Durable;
         }
-        let key = self.processes.keys().storage;
+        let key = self.processes.keys.storage.get();
         let draws = key.at(u64::from(node.0), u64::from(ordinal));
         let size = self.cluster.value(ValueRef::Write(write)).size() as u64;
         let disk = &mut self.processes.fault_state(node).disk;

@@ -14,9 +14,9 @@ impl AnyEngine<'_> {
     /// Sets up the environment with the node's local clocks, adversary state, brownout factor and disk latency.
     #[cold]
     pub(crate) fn expose_faults(&mut self, node: NodeId) {
-        let (now, key) = (self.scheduler.now(), self.processes.keys().adversary);
+        let (now, key) = (self.scheduler.now(), self.processes.keys.adversary.get());
         let ordinal = self.processes.writes.get(node);
-        let storage_key = self.processes.keys().storage;
+        let storage_key = self.processes.keys.storage.get();
         let (env, state) = (&mut self.step.env, self.processes.fault_state(node));
         env.monotonic = state.clock.monotonic(now);
         env.now = state.clock.wall(now);

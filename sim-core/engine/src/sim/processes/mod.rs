@@ -7,12 +7,11 @@ mod environment;
 pub(crate) mod fault_state;
 mod lifecycle;
 
-use std::cell::OnceCell;
 use std::collections::BTreeMap;
 
 use kernel::id::NodeId;
 use kernel::property::Moment;
-use kernel::random::{DrawKey, Probability, Purpose};
+use kernel::random::{LazyDrawKey, Probability, Purpose};
 
 use crate::sim::faults::fault::NodeBitSet;
 use crate::sim::net::SECOND_DRAW;
@@ -34,8 +33,7 @@ pub(crate) struct Processes {
     down: BTreeMap<NodeId, DownState>,
     /// Number of inputs that are queued or in progress at busy nodes.
     pending_inputs: usize,
-    seed: u64,
-    keys: OnceCell<NodeFaultKeys>,
+    keys: NodeFaultKeys,
     /// Nodes that process expired timers first after a pause.
     timers_first: NodeBitSet,
 }
@@ -61,17 +59,18 @@ pub(crate) enum DownReason {
 }
 
 /// Keys for the random draws of node faults.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 struct NodeFaultKeys {
-    omission: DrawKey,
-    adversary: DrawKey,
-    processing: DrawKey,
-    storage: DrawKey,
+    omission: LazyDrawKey,
+    adversary: LazyDrawKey,
+    processing: LazyDrawKey,
+    storage: LazyDrawKey,
 }
 
 impl Processes {
     /// Creates the state for `nodes` healthy nodes.
     pub(crate) fn new(nodes: u32, seed: u64, timers_first: NodeBitSet) -> Processes {
+        let key = |purpose| LazyDrawKey::new(seed, purpose);
         Processes {
             flags: vec![NodeFlags::default(); nodes as usize],
             incarnations: LazyCounters::default(),
@@ -79,21 +78,14 @@ impl Processes {
             fault_state: BTreeMap::new(),
             down: BTreeMap::new(),
             pending_inputs: 0,
-            seed,
-            keys: OnceCell::new(),
+            keys: NodeFaultKeys {
+                omission: key(Purpose::Omission),
+                adversary: key(Purpose::Adversary),
+                processing: key(Purpose::Processing),
+                storage: key(Purpose::Storage),
+            },
             timers_first,
         }
-    }
-
-    /// Returns the keys. They are derived on first use, because most runs need none.
-    fn keys(&self) -> NodeFaultKeys {
-        let key = |purpose| DrawKey::new(self.seed, purpose);
-        *self.keys.get_or_init(|| NodeFaultKeys {
-            omission: key(Purpose::Omission),
-            adversary: key(Purpose::Adversary),
-            processing: key(Purpose::Processing),
-            storage: key(Purpose::Storage),
-        })
     }
 
     #[inline]
@@ -276,7 +268,7 @@ impl Processes {
         let mut dropping_faults = (0..)
             .zip(omissions.iter())
             .filter(|(index, (omission, _))| {
-                let draws = self.keys().omission.at(stream | index << 40, ordinal);
+                let draws = self.keys.omission.get().at(stream | index << 40, ordinal);
                 draws.chance(receiver.0, probability(omission))
             });
         dropping_faults.next().map(|(_, (_, fault))| fault)

@@ -106,7 +106,7 @@ impl EventQueue {
     ///
     /// # Panics
     /// Panics if `entry.at` is earlier than the time of the last popped entry.
-    #[inline]
+    #[inline(always)]
     pub fn push(&mut self, entry: QueueEntry) {
         assert!(
             entry.at >= self.now,
