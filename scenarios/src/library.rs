@@ -39,7 +39,12 @@ impl LibraryFile {
         let description = rest.and_then(|rest| rest.split("\",\n").next());
         let description = description.and_then(|description| description.split("\",\r\n").next());
         let description = description.unwrap_or_default();
-        let first = description.split(". ").next().unwrap_or_default();
+        let mut prefixes = description
+            .match_indices(". ")
+            .map(|(end, _)| &description[..end]);
+        let first = prefixes
+            .find(|it| !it.ends_with(" et al"))
+            .unwrap_or(description);
         first.trim_end_matches('.')
     }
 }

@@ -288,7 +288,7 @@ impl Reference {
                 format_entries(&common.collect::<Vec<_>>())
             ));
         }
-        text.push_str("All other faults have the same fields as a crash.\n");
+        text.push_str("Other faults use these fields for the starts and ends that `stormglass list faults` shows.\n");
         text
     }
 

@@ -276,7 +276,7 @@ fn explain_mark(registry: &Registry, name: &str) -> Option<String> {
     let of: Vec<&str> = matching_marks.iter().map(|(of, _)| *of).collect();
     let of = of.join(", ");
     Some(format!(
-        "{name}, a mark of {of}: {description}\n  assertion   \"sometimes {name}\"\n"
+        "{name}, a mark of {of}: {description}\n  assertion   \"sometimes {name}\", or \"count({name}) <= 1\"\n"
     ))
 }
 
@@ -287,22 +287,24 @@ fn explain_metric(registry: &Registry, name: &str) -> Option<String> {
         .into_iter()
         .find(|info| info.name == name)?;
     let (name, query) = (info.name, info.description);
+    let bound = match info.unit {
+        MetricUnit::Number | MetricUnit::PerSecond => "100",
+        MetricUnit::Fraction => "0.5",
+        MetricUnit::Time => "100ms",
+        MetricUnit::Size => "64KiB",
+    };
     if info.kind == MetricKind::Gauge {
-        let bound = match info.unit {
-            MetricUnit::Size => "64KiB",
-            _ => "100",
-        };
         return Some(format!(
             "{name}, a gauge\n  {query}\n  assertion   \"max({name}) <= {bound}\", or with min or mean\n"
         ));
     }
     if info.kind == MetricKind::Distribution {
         return Some(format!(
-            "{name}, a distribution\n  {query}\n  assertion   \"p99({name}) <= 100ms\"\n  statistics  min, mean, max, p1 .. p99, p999 (nearest-rank percentiles)\n"
+            "{name}, a distribution\n  {query}\n  assertion   \"p99({name}) <= {bound}\"\n  statistics  min, mean, max, p1 .. p99, p999 (nearest-rank percentiles)\n"
         ));
     }
     Some(format!(
-        "{name}, a metric\n  {query}\n  assertion   \"{name} <= 100\"\n"
+        "{name}, a metric\n  {query}\n  assertion   \"{name} <= {bound}\", or with another comparison such as >=\n"
     ))
 }
 

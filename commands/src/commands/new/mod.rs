@@ -34,7 +34,7 @@ pub enum NewCommand {
         /// Port that the protocol implements
         #[arg(long, default_value = "multicast")]
         port: protocol::PortTemplate,
-        /// Path or Git URL of Stormglass [default: the current checkout, this program's checkout, or this version on crates.io]
+        /// Path or Git URL of Stormglass [default: the current checkout, or this program's checkout]
         #[arg(long, value_name = "PATH|GIT")]
         stormglass: Option<String>,
     },

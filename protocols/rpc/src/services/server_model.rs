@@ -66,7 +66,7 @@ enum ServerKind {
         #[setting(default = false)]
         global_lock: bool,
     },
-    /// Non-blocking I/O without a limit on concurrency.
+    /// Non-blocking I/O with up to `queue` concurrent requests.
     #[setting(shorthand)]
     EventLoop {
         /// Number of event loops. Default: one per core.
