@@ -4,7 +4,7 @@ import subprocess
 import tempfile
 from pathlib import Path
 
-LIBRARY = Path(__file__).resolve().parents[1] / "scenarios/library"
+LIBRARY = Path(__file__).resolve().parents[2] / "scenarios/library"
 # The profile's counters are not atomic, so use one thread.
 COMMANDS = [
     ["run", LIBRARY],
