@@ -8,6 +8,9 @@ use multicast::{BestEffort, Deliver, Multicast, MulticastPort};
 use scenarios::format::{Overrides, Sources, read};
 use scenarios::registry::Registry;
 use scenarios::run::{AssertionStatus, Run, RunOptions, Verdict, run};
+use scenarios::search::{Chaos, Search};
+
+use crate::search::scenario_loader;
 
 /// The bug in the test protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -153,6 +156,52 @@ fn an_invalid_default_is_a_diagnostic() {
         diagnostics.contains("invalid default for `linger`: 20"),
         "{diagnostics}"
     );
+}
+
+#[test]
+fn chaos_injects_only_supported_faults() {
+    #[derive(Clone, Debug, macros::Settings)]
+    struct BlackBox;
+
+    impl ProtocolSpec for BlackBox {
+        const INFO: ProtocolInfo = ProtocolInfo {
+            name: "BlackBox",
+            is_black_box: true,
+            fault_model: FaultModel::CrashRecovery,
+            unsupported_faults: &[("Kill", "use `Crash`"), ("Pause", "use `Slow`")],
+            ..Panics::INFO
+        };
+        type Port = MulticastPort<Text, BestEffort>;
+        type Message = Text;
+        type Links = FairLoss;
+
+        fn layers(self, _: NodeId) -> impl Layers<Self> {
+            Buggy(Bug::Panics)
+        }
+    }
+
+    let registry = Registry::new().with::<BlackBox>();
+    for nodes in [1, 3] {
+        let mut sources = Sources::new();
+        let text = format!(r#"(name: "s", nodes: {nodes}, protocol: BlackBox, faults: [Chaos()])"#);
+        let file = sources.add("s.ron", text);
+        let parsed = read(&sources, file, &Overrides::default(), registry.entries());
+        let scenario = &parsed.scenario.unwrap();
+        let search = Search {
+            loader: scenario_loader(&sources, registry.entries()),
+            scenario,
+            chaos: Some(&Chaos::new(scenario, scenario.chaos().unwrap())),
+            requested: &[],
+        };
+        let faults = (0..60).flat_map(|seed| {
+            search
+                .scenario(seed)
+                .expect("the faults should be valid")
+                .faults
+        });
+        let names: Vec<_> = faults.map(|it| it.kind.name()).collect();
+        assert!(names.contains(&"Crash"), "{names:?}");
+    }
 }
 
 /// A panic is reported as a protocol failure, with its location and message.

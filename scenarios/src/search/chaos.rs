@@ -265,7 +265,10 @@ impl Chaos {
     /// `Chaos(..)`. Returns whether the result is known to be valid, so that the parser need not check it.
     pub(super) fn inject(&self, base: &Scenario, scenario: &mut Scenario) -> bool {
         scenario.stop.events = self.event_limit;
-        let perturbation = self.generate(scenario.seed);
+        let mut perturbation = self.generate(scenario.seed);
+        for (name, _) in base.protocol.entry.info.unsupported_faults {
+            perturbation.faults.retain(|it| it.kind.name() != *name);
+        }
         // A fault can start just before the horizon, and deadlines only run after it has ended.
         let durations = perturbation.faults.iter().filter_map(|it| match it.end {
             FaultDuration::For(duration) => Some(duration),

@@ -25,7 +25,7 @@ pub(super) struct TimedFaults {
     /// The period of the first workload entry that has an end, or else the first half of the run, in nanoseconds.
     window: Range<u64>,
     nodes: u32,
-    /// The nodes that are not clients.
+    /// The nodes that are not clients, or all nodes if each one accepts requests.
     servers: Vec<u32>,
 }
 
@@ -41,12 +41,12 @@ impl TimedFaults {
                 }
                 RequestSchedule::Once { .. } => None,
             });
+        let (clients, servers): (Vec<_>, Vec<_>) = (0..scenario.nodes)
+            .partition(|it| scenario.protocol.roles.accepts_requests(NodeId(*it)));
         TimedFaults {
             window: window.filter(|it| !it.is_empty()).unwrap_or(0..stop / 2),
             nodes: scenario.nodes,
-            servers: (0..scenario.nodes)
-                .filter(|it| !scenario.protocol.roles.accepts_requests(NodeId(*it)))
-                .collect(),
+            servers: if servers.is_empty() { clients } else { servers },
         }
     }
 
