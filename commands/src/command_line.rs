@@ -562,7 +562,7 @@ fn run_command(out: Console, registry: &Registry, command: &Command) -> Result<E
         Command::Lsp => commands::lsp::serve(registry),
         Command::List(args) => commands::list::list(out, registry, args),
         Command::Explain(args) => commands::explain::explain(out, registry, args),
-        Command::CheckHistory(args) => commands::check_history::check_history(out, args),
+        Command::CheckHistory(args) => commands::check_history::check_history(out, registry, args),
         Command::View(args) => commands::view::view(out, registry, args),
         Command::Diff(args) => commands::diff::diff(out, registry, args),
         Command::Export(args) => {

@@ -199,9 +199,7 @@ pub fn check_executable(program: &str, directory: &Path) -> Result<(), Error> {
             format!("it is not on the PATH; write `./{program}`")
         }
         Err(_) if directory.join(program).exists() => {
-            format!(
-                "it is not executable; run `chmod +x {program}`, and start a relative path with `./`"
-            )
+            format!("it is not executable; run `chmod +x {program}`")
         }
         Err(_) => format!("no such file in {} or on the PATH", directory.display()),
     };

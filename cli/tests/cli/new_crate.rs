@@ -62,3 +62,19 @@ fn new_protocol_generates_a_crate() {
         &["metadata", "--no-deps", "--format-version", "1"],
     );
 }
+
+#[test]
+fn names_that_rust_cargo_or_windows_reserve_are_rejected() {
+    let directory = temp_dir();
+    for name in ["match", "build", "examples", "nul", "com1"] {
+        let output = stormglass()
+            .args(["new", "protocol", name])
+            .current_dir(directory.path())
+            .output()
+            .unwrap();
+        assert!(
+            String::from_utf8_lossy(&output.stderr).contains("is reserved"),
+            "{output:?}"
+        );
+    }
+}

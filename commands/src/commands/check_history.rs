@@ -9,6 +9,7 @@ use kernel::summary::pluralize;
 use scenarios::history::{
     self, HistoryReport, InitialValue, Isolation, IsolationVerdict, TransactionReport,
 };
+use scenarios::registry::Registry;
 
 use crate::error::Error;
 use crate::exit::Exit;
@@ -61,9 +62,13 @@ pub enum Model {
     Set,
 }
 
-/// Reads a history file of at most 256 MiB.
-fn read_history_file(path: &Path) -> io::Result<String> {
+/// Reads a history file of at most 256 MiB, or an example from the scenario library.
+fn read_history_file(registry: &Registry, path: &Path) -> io::Result<String> {
     const MAX_FILE_SIZE: u64 = 256 << 20;
+    let mut library = registry.library().iter();
+    if let Some(file) = library.find(|it| Path::new(it.path) == path && !path.exists()) {
+        return Ok(file.text.to_owned());
+    }
     let mut file = File::open(path)?.take(MAX_FILE_SIZE + 1);
     let mut text = String::new();
     file.read_to_string(&mut text)?;
@@ -76,9 +81,13 @@ fn read_history_file(path: &Path) -> io::Result<String> {
 }
 
 /// Checks a history.
-pub fn check_history(out: Console, args: &CheckHistoryArgs) -> Result<Exit, Error> {
+pub fn check_history(
+    out: Console,
+    registry: &Registry,
+    args: &CheckHistoryArgs,
+) -> Result<Exit, Error> {
     let path = args.history.display();
-    let text = read_history_file(&args.history).map_err(|error| {
+    let text = read_history_file(registry, &args.history).map_err(|error| {
         Error::usage(if args.history.is_dir() {
             format!("{path} is a directory; expected an operation history in EDN or JSON")
         } else {

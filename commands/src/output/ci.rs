@@ -70,12 +70,12 @@ pub struct Location {
 }
 
 impl Location {
-    /// Returns the location of `span`, or `None` if it is in a command-line option such as `--expect`.
+    /// Returns the location of `span`, or `None` if it is in stdin or in an option such as `--expect`.
     pub fn of(sources: &Sources, span: SourceSpan) -> Option<Location> {
         let file = sources.name(span.source);
-        (!file.starts_with('-')).then(|| Location {
+        (file != "-").then_some(Location {
             file: file.to_owned(),
-            line: sources.line(span),
+            line: sources.line(span)?,
         })
     }
 }

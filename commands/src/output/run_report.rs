@@ -404,9 +404,10 @@ impl RunReport<'_> {
     ) -> std::fmt::Result {
         let prefix = if first { "why" } else { "   " };
         write!(text, "        {prefix}  {reason}")?;
-        let line = reason
-            .span
-            .map(|position| format!("line {}", self.sources.line(position)));
+        let line = reason.span.map(|span| match self.sources.line(span) {
+            Some(line) => format!("line {line}"),
+            None => self.sources.name(span.source).to_owned(),
+        });
         let cause: Vec<String> = reason.cause.iter().cloned().chain(line).collect();
         if !cause.is_empty() {
             write!(text, "       {}", out.style(Style::Dim, cause.join(", ")))?;

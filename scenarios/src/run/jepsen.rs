@@ -14,7 +14,7 @@ use crate::format::Scenario;
 /// Returns the reason if the port has no such history, or if the protocol panics.
 pub fn jepsen_history(scenario: &Scenario) -> Result<(u64, Vec<String>), &'static str> {
     const UNSUPPORTED: &str =
-        "this run has no operations that Jepsen's checkers for transactions or registers read";
+        "a Jepsen history requires register or transaction operations, and this run has none";
     isolated(scenario, || {
         let (mut writer, history) = (
             (scenario.protocol.entry.jepsen_history)().ok_or(UNSUPPORTED)?,

@@ -49,7 +49,7 @@ pub fn run_to_json(
     let faults: Vec<Value> = run
         .faults
         .iter()
-        .map(|fault| json!({ "id": fault.id, "description": fault.description, "fired": fault.fired, "why_never_fired": fault.why_never_fired, "outside_model": fault.outside_model, "line": fault.span.map(|span| sources.line(span)) }))
+        .map(|fault| json!({ "id": fault.id, "description": fault.description, "fired": fault.fired, "why_never_fired": fault.why_never_fired, "outside_model": fault.outside_model, "line": fault.span.and_then(|span| sources.line(span)) }))
         .collect();
     let marks: Map<String, Value> = run
         .marks
@@ -183,7 +183,7 @@ fn assertion_to_json(sources: &Sources, result: &AssertionResult) -> Value {
 
 fn reason_to_json(sources: &Sources, reason: &ExplanationStep) -> Value {
     let event = (reason.event > 0).then_some(reason.event);
-    json!({ "event": event, "at_ns": reason.at.map(|it| it.as_nanos()), "nested": reason.is_nested, "text": reason.text, "cause": reason.cause, "line": reason.span.map(|span| sources.line(span)) })
+    json!({ "event": event, "at_ns": reason.at.map(|it| it.as_nanos()), "nested": reason.is_nested, "text": reason.text, "cause": reason.cause, "line": reason.span.and_then(|span| sources.line(span)) })
 }
 
 /// Converts a parameter to JSON, as a number if it is numeric.

@@ -101,10 +101,12 @@ impl Sources {
         SourceSpan { source, start, end }
     }
 
-    /// Returns the 1-based line on which a span starts.
+    /// Returns the 1-based line on which a span starts, or `None` if it is in a command-line option such as `--set`.
     #[must_use]
-    pub fn line(&self, span: SourceSpan) -> usize {
-        self.position(span).0
+    pub fn line(&self, span: SourceSpan) -> Option<usize> {
+        let name = self.name(span.source);
+        let is_option = name.starts_with('-') && name != "-";
+        (!is_option).then(|| self.position(span).0)
     }
 
     /// Returns the 1-based line and character column at which a span starts.

@@ -40,7 +40,7 @@ export interface AssertionResult {
   expects_violation: boolean;
   as_expected: boolean;
   detail: string;
-  line: number;
+  line: number | null;
   violation: Violation | null;
   /** The explanation of a failure that has no violating event. */
   explanation?: Violation["explanation"] | null;

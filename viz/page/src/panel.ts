@@ -143,7 +143,7 @@ function renderViolation(run: Run, assertion: AssertionResult, actions: Actions)
     el("h2", {}, el("span", { "aria-hidden": true }, "✘ "), assertion.expect),
     ...(assertion.definition ? [el("p", { class: "definition" }, assertion.definition)] : []),
     ...(violation ? [el("p", { class: "message" }, violation.message)] : []),
-    el("p", { class: "facts" }, [assertion.detail, assertion.number, `line ${assertion.line}`, assertion.as_expected && "as expected"].filter(Boolean).join("  ·  ")),
+    el("p", { class: "facts" }, [assertion.detail, assertion.number, assertion.line && `line ${assertion.line}`, assertion.as_expected && "as expected"].filter(Boolean).join("  ·  ")),
     ...renderSteps(run, violation?.explanation ?? assertion.explanation ?? [], actions));
 }
 

@@ -2,6 +2,7 @@
 
 use std::fmt::Write;
 
+use kernel::summary::pluralize;
 use scenarios::search::{Failure, FailureGroup, FaultFamily, Occurrences, Search, SearchReport};
 
 use super::ScenarioCheck;
@@ -31,8 +32,9 @@ impl ScenarioCheck<'_> {
             .seed
             .map(|seed| format!("   seed {}", seed.value))
             .unwrap_or_default();
+        let runs = pluralize(runs, "run");
         let mut text =
-            format!("{name}{seed}   {runs} runs{faults}, {inconclusive} inconclusive ({percent}%)");
+            format!("{name}{seed}   {runs}{faults}, {inconclusive} inconclusive ({percent}%)");
         // Writing to a String cannot fail.
         if stats.skipped_runs > 0 {
             let _ = write!(
@@ -191,6 +193,7 @@ impl ScenarioCheck<'_> {
 /// Returns a phrase such as `in 3 of 100 runs (the first is run 5)`.
 pub(super) fn frequency(occurrences: &Occurrences, total: u64) -> String {
     let (count, run) = (occurrences.runs, occurrences.first_run);
-    let first = if count == 1 { "it is" } else { "the first is" };
-    format!("in {count} of {total} runs ({first} run {run})")
+    let first = if count == 1 { "" } else { "the first is " };
+    let total = pluralize(total, "run");
+    format!("in {count} of {total} ({first}run {run})")
 }

@@ -5,6 +5,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use scenarios::registry::Registry;
+use scenarios::storage::run_directory::is_portable_file_name;
 
 use crate::error::Error;
 use crate::exit::Exit;
@@ -100,6 +101,11 @@ pub fn create_protocol_crate(
         );
         return Err(Error::usage(message));
     };
+    if RESERVED_NAMES.contains(&name) || !is_portable_file_name(name) {
+        let message =
+            format!("the name `{name}` is reserved; choose another name, such as `my-{name}`");
+        return Err(Error::usage(message));
+    }
     let mut existing = registry.entries().iter().map(|entry| entry.info.name);
     if existing.any(|existing| existing == names.protocol_type) {
         let message = format!(
@@ -182,7 +188,7 @@ fn is_checkout(dir: &Path) -> bool {
         .is_ok_and(|manifest| manifest.contains("name = \"stormglass\""))
 }
 
-/// Reserved crate names: the dependencies and Rust's keywords.
+/// Reserved crate names: the dependencies, Rust's keywords and Cargo's build directories.
 const RESERVED_NAMES: &[&str] = &[
     "abstract",
     "alloc",
@@ -192,14 +198,17 @@ const RESERVED_NAMES: &[&str] = &[
     "become",
     "box",
     "break",
+    "build",
     "const",
     "continue",
     "core",
     "crate",
+    "deps",
     "do",
     "dyn",
     "else",
     "enum",
+    "examples",
     "extern",
     "false",
     "final",
@@ -209,6 +218,7 @@ const RESERVED_NAMES: &[&str] = &[
     "if",
     "impl",
     "in",
+    "incremental",
     "insta",
     "let",
     "loop",
@@ -259,8 +269,7 @@ impl CrateNames {
         let is_allowed = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-';
         let is_valid =
             name.starts_with(|c: char| c.is_ascii_lowercase()) && name.chars().all(is_allowed);
-        if !is_valid || name.ends_with('-') || name.contains("--") || RESERVED_NAMES.contains(&name)
-        {
+        if !is_valid || name.ends_with('-') || name.contains("--") {
             return None;
         }
         let capitalize = |word: &str| word[..1].to_uppercase() + &word[1..];
@@ -302,9 +311,9 @@ impl CrateNames {
             };
             let text = text
                 .replace("\r\n", "\n")
-                .replace("{ source }", &dependency)
                 .replace("Protocol0", &self.protocol_type)
-                .replace("crate0", crate_name);
+                .replace("crate0", crate_name)
+                .replace("{ source }", &dependency);
             write_file(dir.join(path.replace("crate0", &self.package)), &text)?;
         }
         // Copy the lock file to use the dependency versions that Stormglass is tested with.
