@@ -456,3 +456,47 @@ fn failures_depend_on_the_kind_of_a_violation_and_not_on_its_wording() {
         original
     );
 }
+
+/// Random faults use the part of the protocol's fault tolerance that the scenario's own faults leave.
+#[test]
+fn chaos_counts_the_faulty_nodes_of_the_scenario() {
+    let majority = "protocol: UniformMajorityAck, links: Assumed(Reliable)";
+    let bracha = "protocol: Bracha, links: Assumed(Authenticated)";
+    // Each case ends with the largest number of crashed nodes in a run.
+    for (protocol, nodes, fault, faulty, expected) in [
+        (majority, 3, "Crash(node: 1, at: \"1ms\")", None, 1),
+        (majority, 5, "Crash(node: 0, when: AfterSends(1))", None, 2),
+        (majority, 3, "Omission(node: 2, send: 1)", None, 1),
+        (
+            bracha,
+            4,
+            "Byzantine(node: 3, behavior: [Silent()])",
+            None,
+            1,
+        ),
+        (majority, 3, "Crash(node: 1, at: \"1ms\")", Some(1), 2),
+    ] {
+        let sources = Sources::new();
+        let scenario = scenario(&format!(
+            "(name: \"s\", nodes: {nodes}, {protocol}, faults: [{fault}], stop: (at: \"1s\"),
+              workload: [(at: \"0s\", node: 0, do: Multicast(\"a\"))])"
+        ));
+        let chaos = Chaos::for_families(&scenario, &[FaultFamily::Crashes], faulty);
+        let search = Search {
+            loader: scenario_loader(&sources, builtin_registry().entries()),
+            scenario: &scenario,
+            chaos: Some(&chaos),
+            requested: &[],
+        };
+        let crashes = (1..=30).map(|seed| {
+            let scenario = search.scenario(seed).expect("the run should be valid");
+            let run = run(&scenario, RunOptions::default());
+            assert!(
+                faulty.is_some() || run.too_many_faulty.is_none(),
+                "{fault}, seed {seed}"
+            );
+            run.crashed.len()
+        });
+        assert_eq!(crashes.max(), Some(expected), "{fault}");
+    }
+}

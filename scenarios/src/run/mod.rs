@@ -24,7 +24,7 @@ mod spans;
 mod time_series;
 mod uncertainty;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::DerefMut;
 
 use engine::sim::{
@@ -183,6 +183,8 @@ pub struct Run {
     pub faults: Vec<FaultReport>,
     /// Set if more nodes were faulty than the protocol tolerates, unless the scenario expects a violation.
     pub too_many_faulty: Option<TooManyFaulty>,
+    /// The nodes that count toward the protocol's fault tolerance. Empty if the protocol declares none.
+    pub(crate) faulty_nodes: BTreeSet<NodeId>,
     /// The metrics of the whole run.
     pub metrics: Metrics,
     /// The metric snapshots that the assertions or options requested.
@@ -493,7 +495,10 @@ impl Evaluation {
         if !options.skip_details {
             fault_notes::annotate(scenario, &outcome, &mut faults);
         }
-        let too_many_faulty = too_many_faulty(scenario, &outcome);
+        let tolerance = scenario.fault_assumptions().tolerance;
+        let faulty_nodes = tolerance.map(|_| plan::faulty_nodes(scenario, &outcome));
+        let faulty_nodes = faulty_nodes.unwrap_or_default();
+        let too_many_faulty = tolerance.and_then(|it| too_many_faulty(scenario, it, &faulty_nodes));
         let vacuous = options.strict && faults.iter().any(FaultReport::is_vacuous);
         let verdict = match (&divergence, &panicked) {
             (Some(_), _) => Verdict::Nondeterministic,
@@ -510,6 +515,7 @@ impl Evaluation {
             stop_reason: outcome.stop_reason,
             faults,
             too_many_faulty,
+            faulty_nodes,
             metrics: time_series.total(),
             time_series,
             marks: outcome.marks,
@@ -537,9 +543,11 @@ fn substitute_names(scenario: &Scenario, assertions: &mut [AssertionResult]) {
 }
 
 /// Checks whether more nodes were faulty than the protocol tolerates. Scenarios that expect a violation are exempt.
-fn too_many_faulty(scenario: &Scenario, outcome: &SimOutcome) -> Option<TooManyFaulty> {
-    let tolerance = scenario.fault_assumptions().tolerance?;
-    let faulty = plan::faulty_nodes(scenario, outcome);
+fn too_many_faulty(
+    scenario: &Scenario,
+    tolerance: FaultTolerance,
+    faulty: &BTreeSet<NodeId>,
+) -> Option<TooManyFaulty> {
     let has_essential_node_failed = faulty.iter().any(|node| !tolerance.may_fail(*node));
     let faulty = u32::try_from(faulty.len()).unwrap_or(u32::MAX);
     let is_exceeded = (faulty > tolerance.max_faulty || has_essential_node_failed)

@@ -29,6 +29,9 @@ pub struct Chaos {
     pub(super) nodes: u32,
     /// Maximum number of faulty nodes.
     pub(super) max_faulty: u32,
+    /// The nodes that the scenario's own faults make faulty. They count toward the protocol's fault tolerance, so this
+    /// is empty if the tolerance is overridden or already exceeded.
+    pub(super) already_faulty: Vec<u32>,
     /// Whether the user overrode the protocol's fault tolerance. If so, faulty nodes may also lose their disks or be
     /// isolated permanently.
     pub(super) overrides_tolerance: bool,
@@ -200,6 +203,10 @@ impl Chaos {
             let segments = message_kinds::<Segment<()>>().unwrap_or_default();
             kinds.retain(|kind| !segments.contains(kind) || baseline_kinds.contains(kind));
         }
+        let mut already_faulty: Vec<u32> = baseline.faulty_nodes.iter().map(|it| it.0).collect();
+        if overrides_tolerance || already_faulty.len() > max_faulty as usize {
+            already_faulty.clear();
+        }
         Chaos {
             settings: settings.clone(),
             varies_settings: false,
@@ -207,6 +214,7 @@ impl Chaos {
             skipped_families,
             nodes,
             max_faulty,
+            already_faulty,
             overrides_tolerance,
             baseline_exceeds_tolerance: baseline.too_many_faulty.is_some(),
             faulty_range: tolerance.map_or(FaultTolerance::ANY_NODE, |tolerance| {
@@ -256,7 +264,7 @@ impl Chaos {
     /// Returns whether the run counts as a test of the protocol.
     ///
     /// A run does not count if the scenario's faults and the injected faults together exceed the protocol's fault
-    /// tolerance.
+    /// tolerance. This can happen if a fault of the scenario hits other nodes than in the baseline run.
     pub(super) fn is_within_fault_model(&self, run: &Run) -> bool {
         self.overrides_tolerance || self.baseline_exceeds_tolerance || run.too_many_faulty.is_none()
     }

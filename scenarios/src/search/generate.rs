@@ -63,7 +63,7 @@ impl Chaos {
         perturbation.stabilization = Some((self.horizon, self.latency_bound));
     }
 
-    /// Selects the nodes that may be faulty in this run.
+    /// Selects the nodes that may be faulty in this run. Together with `already_faulty`, they are at most `max_faulty`.
     fn select_faulty_nodes(&self, rng: &mut FaultRng) -> Vec<u32> {
         let count = match self.max_faulty {
             0 => 0,
@@ -71,9 +71,14 @@ impl Chaos {
         };
         let mut all: Vec<u32> =
             (self.faulty_range.0..=self.faulty_range.1.min(self.nodes - 1)).collect();
-        let selected = (0..count.min(all.len() as u64)).map(|_| {
-            let index = rng.index(&all);
-            all.swap_remove(index)
+        let mut spare = self.max_faulty as usize - self.already_faulty.len();
+        let selected = (0..count).map_while(|_| {
+            if spare == 0 {
+                all.retain(|node| self.already_faulty.contains(node));
+            }
+            let node = (!all.is_empty()).then(|| all.swap_remove(rng.index(&all)))?;
+            spare -= usize::from(!self.already_faulty.contains(&node));
+            Some(node)
         });
         selected.collect()
     }
