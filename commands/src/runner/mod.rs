@@ -122,7 +122,7 @@ pub fn run_all(
         let mut trace = Ok(None);
         let mut execute = |options: RunOptions| {
             // Close the previous file before it is recreated.
-            trace = Ok(None);
+            drop(std::mem::replace(&mut trace, Ok(None)));
             let (run, file) = run_with_trace(scenario, options, args);
             trace = file;
             run

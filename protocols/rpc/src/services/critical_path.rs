@@ -103,9 +103,8 @@ impl Explainer<ServiceGraph> for CriticalPath {
             example.span.key
         ));
         lines.extend(tree.lines);
-        if let (time, place) = tree.largest
-            && time > SimDuration::ZERO
-        {
+        let (time, place) = tree.largest;
+        if time > SimDuration::ZERO {
             lines.push(format!("the largest part was {} {place}", time.rounded()));
         }
         Some((example.end, lines))
