@@ -24,7 +24,7 @@ jobs:
   build:
     name: Build (${{ matrix.os }})
     runs-on: ${{ matrix.os }}
-    timeout-minutes: 60
+    timeout-minutes: 120
     strategy:
       matrix:
         # An older Ubuntu, so that the binary runs with older versions of glibc.
@@ -32,7 +32,10 @@ jobs:
     steps:
       - uses: actions/checkout@v5
       - run: rustup update stable --no-self-update
+      - run: rustup component add llvm-tools
       - run: .ci/package "$GITHUB_REF_NAME"
+        env:
+          MATURIN_PGO: ${{ runner.os == 'Linux' }}
       - uses: actions/upload-artifact@v4
         with:
           name: ${{ matrix.os }}

@@ -10,7 +10,7 @@ COMMANDS = [
     ["run", LIBRARY],
     ["check", *sorted(LIBRARY.glob("chaos/chaos-*.ron")), "--seeds", "100", "-j", "1"],
     ["check", "eager-sender-crash", "--seeds", "50000", "-j", "1", "--chaos"],
-    ["sweep", "multicast-cost", "--all-variants", "--seeds", "2000", "-j", "1"],
+    ["sweep", "multicast-cost", "--all-variants", "--seeds", "50", "-j", "1"],
 ]
 
 with tempfile.TemporaryDirectory() as directory:
