@@ -92,12 +92,13 @@ fn run_library(max_events: u64) -> Vec<LibraryRun> {
         let runs = files.iter().flat_map(|file| run_file(file, max_events));
         runs.collect()
     };
-    let (first, second) = files().split_at(files().len() / 2);
+    // Other tests wait for these runs, and the cost of a file varies widely, so use many threads.
+    let chunks = files().chunks(files().len().div_ceil(16));
     std::thread::scope(|scope| {
-        let second = scope.spawn(|| run_files(second));
-        let mut runs = run_files(first);
-        runs.extend(second.join().expect("every run should pass"));
-        runs
+        let threads = Vec::from_iter(chunks.map(|it| scope.spawn(|| run_files(it))));
+        let runs = threads.into_iter().map(|it| it.join());
+        runs.flat_map(|it| it.expect("every run should pass"))
+            .collect()
     })
 }
 
