@@ -173,7 +173,7 @@ fn operation_cost_matches_formula(max_nodes: u64) {
     }
 }
 
-in_both_tiers!(operation_cost_matches_formula, 5, 20);
+in_both_tiers!(operation_cost_matches_formula, 4, 20);
 
 fn scenario(text: String) -> Scenario {
     let mut sources = Sources::new();

@@ -414,9 +414,8 @@ in_both_tiers!(effects_are_exactly_once_on_unreliable_networks, 40, 1_000);
 
 /// The write, the indication and the reply are three separate effects, and the server may crash between any two of
 /// them.
-#[test]
-fn effects_are_exactly_once_wherever_the_server_crashes() {
-    for effect in 1..=150 {
+fn effects_are_exactly_once_wherever_the_server_crashes(effects: u64) {
+    for effect in 1..=effects {
         let crash = format!("Crash(node: 0, when: AfterEffects({effect}), for: \"100ms\")");
         let text = unreliable_network_scenario(7, "", &crash);
         let run = run(&text);
@@ -425,6 +424,12 @@ fn effects_are_exactly_once_wherever_the_server_crashes() {
         assert_eq!(recovered, 1, "after {effect} effects");
     }
 }
+
+in_both_tiers!(
+    effects_are_exactly_once_wherever_the_server_crashes,
+    40,
+    150
+);
 
 /// Runs a variant of a library scenario with the given seed.
 fn run_library_scenario(path: &str, variant: &str, seed: u64) -> Run {

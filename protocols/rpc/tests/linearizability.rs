@@ -520,9 +520,9 @@ fn check_online<S: Service>(history: &[Operation<S>]) -> Result<(), usize> {
 
 /// Asserts that the online checker, which discards old calls, agrees with the offline checker, which sees the whole
 /// history.
-fn assert_online_matches_offline<S: RandomService>() {
+fn assert_online_matches_offline<S: RandomService>(histories: u64) {
     let mut linearizable_count = 0;
-    for seed in 0..1_000 {
+    for seed in 0..histories {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         let mut history = long_history::<S>(&mut rng, 40, 1, true, false);
         for call in &mut history {
@@ -544,20 +544,26 @@ fn assert_online_matches_offline<S: RandomService>() {
             }
         };
         assert_eq!(check_online(&history), expected, "{seed}: {history:#?}");
-        linearizable_count += u32::from(expected.is_ok());
+        linearizable_count += u64::from(expected.is_ok());
     }
     assert!(
-        (300..700).contains(&linearizable_count),
+        (30..70).contains(&(100 * linearizable_count / histories)),
         "{linearizable_count}"
     );
 }
 
-#[test]
-fn online_checker_matches_offline_on_counters() {
-    assert_online_matches_offline::<Counter>();
+fn online_checker_matches_offline_on_counters(histories: u64) {
+    assert_online_matches_offline::<Counter>(histories);
 }
 
-#[test]
-fn online_checker_matches_offline_on_key_value_stores() {
-    assert_online_matches_offline::<KeyValue>();
+in_both_tiers!(online_checker_matches_offline_on_counters, 300, 1_000);
+
+fn online_checker_matches_offline_on_key_value_stores(histories: u64) {
+    assert_online_matches_offline::<KeyValue>(histories);
 }
+
+in_both_tiers!(
+    online_checker_matches_offline_on_key_value_stores,
+    300,
+    1_000
+);
