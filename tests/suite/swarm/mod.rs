@@ -71,7 +71,7 @@ fn every_protocol_passes_with_random_settings_and_faults(runs: u64) {
                     scenario_for_seed(search, trial.seed).resolved_text()
                 );
                 // A search edits the previous run's scenario in memory, whereas a reproduction parses it.
-                if trial.seed % 13 == 2 {
+                if trial.seed % 13 == 3 {
                     let scenario = scenario_for_seed(search, trial.seed);
                     let parsed = run(&scenario, RunOptions::default()).fingerprint;
                     assert_eq!(trial.fingerprint, parsed, "{}", scenario.resolved_text());
@@ -94,7 +94,7 @@ fn every_protocol_passes_with_random_settings_and_faults(runs: u64) {
 
 in_both_tiers!(
     every_protocol_passes_with_random_settings_and_faults,
-    2,
+    3,
     500
 );
 
