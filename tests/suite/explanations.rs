@@ -411,7 +411,7 @@ fn cited_causes_are_sufficient_and_not_redundant(max_events: u64) {
                             .iter()
                             .map(|it| scenario.faults[*it].clone())
                             .collect();
-                        crate::metamorphic::execute(&edited)
+                        crate::golden::run_unexplained(&edited)
                     }
                     false => run_with_only(scenario, causes),
                 };

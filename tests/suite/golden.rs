@@ -41,6 +41,15 @@ pub fn files() -> &'static [PathBuf] {
     &FILES
 }
 
+/// Runs a scenario without explaining its violations, which takes many more runs.
+pub fn run_unexplained(scenario: &Scenario) -> Run {
+    let options = RunOptions {
+        skip_explanations: true,
+        ..RunOptions::default()
+    };
+    run(scenario, options)
+}
+
 /// Runs a file and its variants for at most `max_events` events each. A complete run must pass.
 fn run_file(file: &Path, max_events: u64) -> Vec<LibraryRun> {
     let file = file.canonicalize().expect("the file should exist");
@@ -61,13 +70,7 @@ fn run_file(file: &Path, max_events: u64) -> Vec<LibraryRun> {
         let mut scenario = scenario.unwrap_or_else(|| panic!("{file:?}: {:?}", parsed.diagnostics));
         let limit = scenario.stop.events;
         scenario.stop.events = limit.min(max_events);
-        let run = run(
-            &scenario,
-            RunOptions {
-                skip_explanations: true,
-                ..RunOptions::default()
-            },
-        );
+        let run = run_unexplained(&scenario);
         scenario.stop.events = limit;
         let is_prefix = run.stop_reason == StopReason::Events && limit > max_events;
         assert!(
@@ -225,7 +228,7 @@ fn fingerprints_do_not_depend_on_threads(max_events: u64) {
         for first in [0, 1] {
             scope.spawn(move || {
                 for tested in library_sample(max_events).skip(first).step_by(2) {
-                    let rerun = run(&tested.scenario, RunOptions::default());
+                    let rerun = run_unexplained(&tested.scenario);
                     assert_eq!(
                         rerun.fingerprint, tested.run.fingerprint,
                         "{}",

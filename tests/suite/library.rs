@@ -7,9 +7,9 @@ use std::thread;
 
 use builtin::builtin_registry;
 use scenarios::format::{Overrides, Scenario, Sources, read};
-use scenarios::run::{RunOptions, Verdict};
+use scenarios::run::Verdict;
 
-use crate::golden::{all_files, library_runs, library_sample, run_prefixes};
+use crate::golden::{all_files, library_runs, library_sample, run_prefixes, run_unexplained};
 
 /// Every file starts with a description and a `Look at:` line.
 #[test]
@@ -60,7 +60,7 @@ fn the_resolved_scenario_gives_the_same_run(max_events: u64) {
             "{}",
             tested.scenario.name
         );
-        let rerun = scenarios::run::run(&reparsed, RunOptions::default());
+        let rerun = run_unexplained(&reparsed);
         assert_eq!(
             rerun.fingerprint, tested.run.fingerprint,
             "{}",
@@ -131,11 +131,7 @@ fn every_scenario_holds_for_many_seeds() {
                 .map(|(_, variant)| variant);
             let seeds = (150_000 / tested.run.metrics.events.max(1)).clamp(3, 100);
             let fails = |seed: &u64| {
-                let run = scenarios::run::run(
-                    &with_seed(&tested.file, variant, *seed),
-                    RunOptions::default(),
-                );
-                run.verdict != Verdict::Pass
+                run_unexplained(&with_seed(&tested.file, variant, *seed)).verdict != Verdict::Pass
             };
             let failed_seeds: Vec<u64> = (1..=seeds).filter(fails).collect();
             if !failed_seeds.is_empty() {

@@ -7,10 +7,10 @@ use builtin::builtin_registry;
 use engine::sim::ExplorationProgress;
 use scenarios::format::{AssertionClass, AssertionKind, Overrides, Scenario, Sources, read};
 use scenarios::run::Verdict;
-use scenarios::run::{AssertionResult, AssertionStatus, Run, RunOptions, run};
+use scenarios::run::{AssertionResult, AssertionStatus, Run};
 use scenarios::search::{ScenarioLoader, default_bounds, explore};
 
-use crate::golden::{library_runs, library_sample};
+use crate::golden::{library_runs, library_sample, run_unexplained};
 
 /// Maximum number of events per run in the regular tier. The slow tier covers longer runs.
 const SHORT_RUN_EVENTS: u64 = 400;
@@ -32,14 +32,6 @@ pub fn with_faults(path: &Path, scenario: &Scenario, extra_faults: &[&str]) -> O
         ..Overrides::default()
     };
     read(&sources, file, &overrides, builtin_registry().entries()).scenario
-}
-
-pub fn execute(scenario: &Scenario) -> Run {
-    let options = RunOptions {
-        skip_explanations: true,
-        ..RunOptions::default()
-    };
-    run(scenario, options)
 }
 
 /// Describes each assertion that `filter` accepts and that has a different status in the two runs.
@@ -74,7 +66,7 @@ fn assert_unfired_faults_change_no_verdict(max_events: u64) {
             let Some(scenario) = with_faults(&tested.file, &tested.scenario, &[&fault]) else {
                 continue;
             };
-            let run = execute(&scenario);
+            let run = run_unexplained(&scenario);
             if times_fired(&scenario, &run) == 0 {
                 compared += 1;
                 // Ignore metric assertions, because metrics such as `events` and `virtual_time` include the fault's
@@ -112,7 +104,7 @@ fn assert_omissions_match_one_way_partitions(max_events: u64) {
         if partition.links.is_assumed() {
             continue;
         }
-        let (omitted, dropped) = (execute(&omission), execute(&partition));
+        let (omitted, dropped) = (run_unexplained(&omission), run_unexplained(&partition));
         let fired = times_fired(&omission, &omitted);
         if fired > 0 && fired == times_fired(&partition, &dropped) {
             compared += 1;
@@ -148,7 +140,7 @@ fn assert_longer_deadlines_add_no_violation(max_events: u64) {
             .run
             .assertions
             .iter()
-            .zip(execute(&scenario).assertions)
+            .zip(run_unexplained(&scenario).assertions)
         {
             if before.class == AssertionClass::Eventually && before.status == AssertionStatus::Held
             {
@@ -201,7 +193,7 @@ fn equal_payloads_hide_no_violation(max_events: u64) {
             .workload
             .iter_mut()
             .for_each(|it| it.is_numbered = false);
-        let equal = execute(&scenario);
+        let equal = run_unexplained(&scenario);
         // Compare only if the payloads did not change the protocol's behavior.
         if equal.metrics.events == tested.run.metrics.events {
             compared += 1;
@@ -245,7 +237,7 @@ fn no_checker_orders_events_by_skewed_clocks(max_events: u64) {
         ) else {
             continue;
         };
-        let skewed = execute(&scenario);
+        let skewed = run_unexplained(&scenario);
         // Compare only if the skew did not change the protocol's behavior.
         if skewed.metrics.counters == tested.run.metrics.counters {
             compared += 1;

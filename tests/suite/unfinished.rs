@@ -4,7 +4,7 @@ use builtin::builtin_registry;
 use scenarios::run::AssertionStatus;
 use scenarios::testing::parse;
 
-use crate::metamorphic::execute;
+use crate::golden::run_unexplained;
 
 /// Asserts that each assertion holds under continuous load, and does not hold once `fault` stalls the system.
 #[track_caller]
@@ -14,7 +14,7 @@ fn assert_stall_is_noticed(system: &str, request: &str, fault: &str, assertions:
             r#"(name: "a", {system}, workload: [(every: "33ms", from: "9ms", until: "9s", {request})], faults: [{faults}],
             expect: {assertions:?}, stop: (at: "999500us", when: Never))"#
         );
-        for result in execute(&parse(builtin_registry(), &text)).assertions {
+        for result in run_unexplained(&parse(builtin_registry(), &text)).assertions {
             assert_eq!(
                 result.status == AssertionStatus::Held,
                 faults.is_empty(),
@@ -81,7 +81,7 @@ fn equal_commands_have_their_own_latencies() {
             r#"(name: "a", nodes: 3, protocol: Raft, expect: ["min(commit_latency) > 1ms"], stop: (at: "1s", when: Never),
             workload: [(every: "1ms", from: "500ms", count: 20, numbered: {numbered}, node: 0, do: Append("x"))])"#
         );
-        execute(&parse(builtin_registry(), &text)).metrics.measurements
+        run_unexplained(&parse(builtin_registry(), &text)).metrics.measurements
     });
     assert_eq!(distinct, equal);
 }
@@ -89,7 +89,7 @@ fn equal_commands_have_their_own_latencies() {
 /// Asserts that all assertions of a scenario have the same status.
 #[track_caller]
 fn assert_all(status: AssertionStatus, fields: &str) {
-    for result in execute(&parse(
+    for result in run_unexplained(&parse(
         builtin_registry(),
         &format!(r#"(name: "a", {fields})"#),
     ))
@@ -220,7 +220,7 @@ fn latency_bound_states_the_failed_operations_that_it_omits() {
     let text = r#"Scenario(name: "t", services: {"api": (on: {"get": [Io("1ms")], "bad": [Fail(1.0)]})},
         workload: [(every: "100ms", count: 30, do: Call("api.get")), (every: "100ms", from: "1050ms", count: 14, do: Call("api.bad"))],
         expect: ["max(call_latency) < 1s", "max(call_latency) after 2s < 1s", "max(call_latency) before 950ms < 1s"])"#;
-    let run = execute(&parse(builtin_registry(), text));
+    let run = run_unexplained(&parse(builtin_registry(), text));
     let [all, late, early] = [0, 1, 2].map(|index| &run.assertions[index].detail);
     assert!(all.ends_with("not counting 14 failed operations"), "{all}");
     assert!(late.ends_with("not counting 4 failed operations"), "{late}");
