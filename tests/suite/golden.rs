@@ -41,7 +41,7 @@ pub fn files() -> &'static [PathBuf] {
     &FILES
 }
 
-/// Runs a scenario without explaining its violations, which takes many more runs.
+/// Runs a scenario without explaining its violations. An explanation takes many additional runs.
 pub fn run_unexplained(scenario: &Scenario) -> Run {
     let options = RunOptions {
         skip_explanations: true,
