@@ -4,14 +4,15 @@ use std::ops::Range;
 use std::thread;
 
 use base::link::AssumedLink;
-use engine::sim::{Loss, Setup, Sim, SimOutcome};
+use engine::sim::{Counters, Loss, MetricsSnapshot, Setup, Sim};
 use gossip::{
     AntiEntropy, AntiEntropySettings, ContactMode, Data, ExchangeMode, Fanout, FeedbackMode,
     LossOfInterest, Push, RoundModel, Rounds, RumorMongering, RumorSettings,
 };
 use kernel::prelude::*;
-use kernel::property::{CheckResult, MeasuredValue};
+use kernel::property::{CheckResult, MeasuredValue, Measurement, Property};
 use kernel::random::Delay;
+use kernel::time::SimTime;
 use multicast::property::{DeliveryLatency, Dissemination};
 use multicast::{Multicast, MulticastPort, Probabilistic};
 
@@ -85,10 +86,7 @@ struct Epidemic {
     clippy::cast_precision_loss,
     reason = "simulation counts are below 2^53"
 )]
-fn epidemic(outcome: &SimOutcome, nodes: u32) -> Epidemic {
-    let CheckResult::Measured(measurements) = &outcome.verdicts[0].result else {
-        panic!("the checker should return measurements")
-    };
+fn epidemic(measurements: &[Measurement], counters: &Counters, nodes: u32) -> Epidemic {
     let extract = |name| {
         let measurement = measurements
             .iter()
@@ -118,45 +116,48 @@ fn epidemic(outcome: &SimOutcome, nodes: u32) -> Epidemic {
     };
     Epidemic {
         residue: extract("residue"),
-        traffic: outcome.counters.kinds.get("Data").to_others as f64 / f64::from(nodes),
+        traffic: counters.kinds.get("Data").to_others as f64 / f64::from(nodes),
         rounds: extract("rounds"),
     }
 }
 
-/// Runs one multicast with the given network delay and round limit.
-fn run_multicast<P>(
+type GossipPort = MulticastPort<u8, Probabilistic>;
+
+/// Returns a simulation of one multicast with the given network delay and round limit.
+fn one_multicast<'p, P: Node<Offers = GossipPort>>(
     seed: u64,
     nodes: u32,
     delay: SimDuration,
     rounds: u64,
-    node: impl Fn(NodeId) -> P,
-) -> SimOutcome
-where
-    P: Node<Offers = MulticastPort<u8, Probabilistic>>,
-{
-    let mut sim = Sim::new(cluster(seed, nodes, delay, rounds), node);
+    node: impl Fn(NodeId) -> P + 'p,
+) -> Sim<'p, P> {
+    let mut setup = Setup::new(nodes, seed);
+    setup.network.default_channel.latency = Delay::Fixed(delay)
+        .sampler()
+        .expect("the delay distribution should be valid");
+    setup.limits.max_time = end_of_round(rounds);
+    let mut sim = Sim::new(setup, node);
     sim.request(
         SimDuration::ZERO,
         sender_for_seed(seed, nodes),
         Multicast(7),
     );
-    sim.watch(
-        Box::new(Dissemination::new(nodes, Some(PERIOD))),
-        SimDuration::MAX,
-    );
-    sim.run()
+    sim
 }
 
-/// Returns a cluster with the given network delay and round limit.
-fn cluster(seed: u64, nodes: u32, delay: SimDuration, rounds: u64) -> Setup {
-    let mut setup = Setup::new(nodes, seed);
-    setup.network.default_channel.latency = Delay::Fixed(delay)
-        .sampler()
-        .expect("the delay distribution should be valid");
-    setup.limits.max_time = PERIOD
-        .saturating_mul(rounds)
-        .saturating_add(SimDuration::from_millis(900));
-    setup
+/// Returns a time after the last message of a synchronous round and before the next round.
+fn end_of_round(round: u64) -> SimDuration {
+    PERIOD
+        .saturating_mul(round)
+        .saturating_add(SimDuration::from_millis(900))
+}
+
+fn network_delay(round_model: RoundModel) -> SimDuration {
+    // Contacts at random times within a round are microseconds apart, so the network delay must be shorter than that.
+    match round_model {
+        RoundModel::Snapshot => SimDuration::from_millis(1),
+        RoundModel::Immediate | RoundModel::Asynchronous => SimDuration::from_nanos(1),
+    }
 }
 
 /// Returns the sender, which varies with the seed.
@@ -172,18 +173,19 @@ fn run_rumor_mongering(
     round_model: RoundModel,
     rounds: u64,
 ) -> Epidemic {
-    // Contacts at random times within a round are microseconds apart, so the network delay must be shorter than that.
-    let delay = match round_model {
-        RoundModel::Snapshot => SimDuration::from_millis(1),
-        RoundModel::Immediate | RoundModel::Asynchronous => SimDuration::from_nanos(1),
-    };
     let node = |_| {
         RumorMongering::new(settings, Rounds::new(PERIOD, round_model)).over(AssumedLink::new())
     };
-    epidemic(
-        &run_multicast(seed, NODE_COUNT, delay, rounds, node),
-        NODE_COUNT,
-    )
+    let mut sim = one_multicast(seed, NODE_COUNT, network_delay(round_model), rounds, node);
+    sim.watch(
+        Box::new(Dissemination::new(NODE_COUNT, Some(PERIOD))),
+        SimDuration::MAX,
+    );
+    let outcome = sim.run();
+    let CheckResult::Measured(measurements) = &outcome.verdicts[0].result else {
+        panic!("the checker should return measurements")
+    };
+    epidemic(measurements, &outcome.counters, NODE_COUNT)
 }
 
 fn column(epidemics: &[Epidemic], extract: impl Fn(&Epidemic) -> f64) -> Vec<f64> {
@@ -329,35 +331,43 @@ fn residue_formula(scale: Scale) {
     }
 }
 
-/// Runs anti-entropy until all nodes are informed. Returns the number of rounds and the copies sent per node.
-fn run_anti_entropy(seed: u64, nodes: u32, contact: ContactMode, rounds: u64) -> (f64, f64) {
+/// Runs anti-entropy to the end of the round in which the last node is informed. The nodes cannot detect that round,
+/// so they would keep sending.
+fn run_anti_entropy(
+    seed: u64,
+    nodes: u32,
+    contact: ContactMode,
+    round_model: RoundModel,
+    metrics: Box<dyn Property<GossipPort>>,
+) -> MetricsSnapshot {
+    const MAX_ROUNDS: u64 = 60;
     let settings = AntiEntropySettings {
         contact,
         exchange: ExchangeMode::State,
         max_idle_rounds: None,
     };
-    let run_for_rounds = |rounds| {
-        let node = |_| {
-            let rounds = Rounds::new(PERIOD, RoundModel::Snapshot);
-            AntiEntropy::new(settings, rounds).over(AssumedLink::new())
-        };
-        let outcome = run_multicast(seed, nodes, SimDuration::from_millis(1), rounds, node);
-        epidemic(&outcome, nodes)
-    };
-    let result = run_for_rounds(rounds);
-    assert!(
-        result.residue == 0.0,
-        "{contact:?}, {nodes} nodes: {rounds} rounds should inform every node"
-    );
-    // The nodes cannot detect that all of them are informed, so they keep sending. To measure the traffic, run again
-    // and stop after the round in which the last node is informed.
-    #[expect(
-        clippy::cast_possible_truncation,
-        clippy::cast_sign_loss,
-        reason = "the number of rounds is a small integer"
-    )]
-    let rounds_needed = result.rounds as u64;
-    (result.rounds, run_for_rounds(rounds_needed).traffic)
+    let node =
+        |_| AntiEntropy::new(settings, Rounds::new(PERIOD, round_model)).over(AssumedLink::new());
+    let mut sim = one_multicast(seed, nodes, network_delay(round_model), MAX_ROUNDS, node);
+    sim.measure(metrics);
+    for round in 1..=MAX_ROUNDS {
+        let end = SimTime::ZERO.after(end_of_round(round));
+        sim.run_until(end);
+        let snapshot = sim.snapshot(end);
+        if snapshot.counters.indications == u64::from(nodes) {
+            return snapshot;
+        }
+    }
+    panic!("{contact:?}, {nodes} nodes: {MAX_ROUNDS} rounds should inform every node")
+}
+
+/// Returns the number of synchronous rounds that inform all nodes, and the copies sent per node in those rounds.
+fn rounds_and_traffic(seed: u64, nodes: u32, contact: ContactMode) -> (f64, f64) {
+    let metrics = Box::new(Dissemination::new(nodes, Some(PERIOD)));
+    let snapshot = run_anti_entropy(seed, nodes, contact, RoundModel::Snapshot, metrics);
+    let result = epidemic(&snapshot.measurements, &snapshot.counters, nodes);
+    assert!(result.residue == 0.0, "every node should deliver");
+    (result.rounds, result.traffic)
 }
 
 /// Pittel 1987 and Doerr, Künnemann 2014 for push; Karp et al. 2000 and Doerr, Kostrygin 2017 for pull and push-pull.
@@ -377,7 +387,7 @@ fn rounds_to_inform_all_nodes(scale: Scale) {
             let mut means = [0.0; 3];
             for (index, contact) in contacts.into_iter().enumerate() {
                 let results =
-                    run_in_parallel(&seeds, |seed| run_anti_entropy(seed, nodes, contact, 60));
+                    run_in_parallel(&seeds, |seed| rounds_and_traffic(seed, nodes, contact));
                 let (rounds, sent): (Vec<f64>, Vec<f64>) = results.into_iter().unzip();
                 let (measured, error) = mean_and_error(&rounds);
                 means[index] = measured;
@@ -465,28 +475,9 @@ fn time_to_inform_all_nodes(scale: Scale) {
 
 /// Returns the time of the last delivery, in periods, when nodes make contacts at independent times.
 fn asynchronous_spread_time(seed: u64, nodes: u32, contact: ContactMode) -> f64 {
-    let settings = AntiEntropySettings {
-        contact,
-        exchange: ExchangeMode::State,
-        max_idle_rounds: None,
-    };
-    // The latency is negligible compared with the time between contacts.
-    let setup = cluster(seed, nodes, SimDuration::from_nanos(1), 40);
-    let mut sim = Sim::new(setup, |_| {
-        let rounds = Rounds::new(PERIOD, RoundModel::Asynchronous);
-        AntiEntropy::new(settings, rounds).over(AssumedLink::new())
-    });
-    sim.request(
-        SimDuration::ZERO,
-        sender_for_seed(seed, nodes),
-        Multicast(7_u8),
-    );
-    sim.watch(Box::new(DeliveryLatency::new(nodes)), SimDuration::MAX);
-    let outcome = sim.run();
-    let CheckResult::Measured(measurements) = &outcome.verdicts[0].result else {
-        panic!("the checker should return measurements")
-    };
-    let MeasuredValue::Durations(times) = &measurements[0].value else {
+    let metrics = Box::new(DeliveryLatency::new(nodes));
+    let snapshot = run_anti_entropy(seed, nodes, contact, RoundModel::Asynchronous, metrics);
+    let MeasuredValue::Durations(times) = &snapshot.measurements[0].value else {
         panic!("the first measurement should contain durations")
     };
     assert_eq!(
