@@ -103,6 +103,34 @@ pub enum NodeScope {
     Most(u32),
 }
 
+impl NodeScope {
+    /// Restricts a checker to this scope, in a cluster of `nodes` nodes.
+    fn restrict<P: Port>(
+        &self,
+        property: Box<dyn Property<P>>,
+        nodes: u32,
+    ) -> Box<dyn Property<P>> {
+        fn complement(included: &[NodeId], nodes: u32) -> impl Iterator<Item = NodeId> {
+            (0..nodes)
+                .map(NodeId)
+                .filter(|node| included.binary_search(node).is_err())
+        }
+        match self {
+            NodeScope::All => property,
+            NodeScope::None => Box::new(Unchecked),
+            NodeScope::Most(permille) => {
+                let max_exempt = u64::from(nodes) * u64::from(1_000 - permille) / 1_000;
+                let max_exempt = usize::try_from(max_exempt).unwrap_or(0);
+                Box::new(MostNodes::new(property, max_exempt))
+            }
+            NodeScope::Only(included) => {
+                let excluded = complement(included, nodes).collect();
+                Box::new(ExcludeNodes::new(property, excluded))
+            }
+        }
+    }
+}
+
 /// The checker for [`NodeScope::None`].
 #[derive(Clone, Hash)]
 struct Unchecked;
@@ -275,58 +303,45 @@ enum Monitor<'w, P: Port> {
 
 impl MonitorConfig {
     /// Returns the checkers in property order, followed by the observers for the requested metrics.
+    ///
+    /// This function is compiled once per port, so it uses loops where iterator adapters would generate much more code.
     fn monitors<P: PortSpec>(&self) -> Vec<Monitor<'_, P>> {
         let (known, overlay) = (property_specs::<P>(), &self.overlay);
-        let is_requested = |metric: &Metric| self.metrics.contains(&metric.name);
-        let specs = P::observers();
-        let labeled = self.metrics.iter().filter_map(|name| {
+        let mut monitors = Vec::new();
+        for RequestedProperty {
+            name,
+            within,
+            scope,
+        } in &self.properties
+        {
+            monitors.push(match known.iter().find(|spec| spec.info.name == name) {
+                Some(spec) => {
+                    let property = Box::new(ReportExemptions::new((spec.checker)(overlay)));
+                    Monitor::Port(scope.restrict(property, overlay.nodes()), *within)
+                }
+                None => Monitor::Invariant(name),
+            });
+        }
+        let mut unobserved = self.metrics.clone();
+        for spec in &P::observers() {
+            if self.requests_any(spec.metrics) {
+                monitors.push(Monitor::Metrics((spec.observer)(overlay, self.period)));
+                remove_metrics(&mut unobserved, spec.metrics);
+            }
+        }
+        for name in unobserved {
             let (base, label) = split_label(name);
-            let is_covered = specs
-                .iter()
-                .flat_map(|it| it.metrics)
-                .any(|it| it.name == *name);
-            P::LABELED_METRICS
-                .iter()
-                .find(|it| it.name == base && !is_covered)?;
-            P::labeled_observer(name, base, label.unwrap_or_default()).map(Monitor::Metrics)
-        });
-        let observers = specs
-            .iter()
-            .filter(|observer| observer.metrics.iter().any(is_requested))
-            .map(|observer| Monitor::Metrics((observer.observer)(overlay, self.period)));
-        let checkers = self.properties.iter().map(|requested| {
-            let RequestedProperty {
-                name,
-                within,
-                scope,
-            } = requested;
-            let Some(spec) = known.iter().find(|spec| spec.info.name == name) else {
-                return Monitor::Invariant(name);
-            };
-            let property: Box<dyn Property<P>> =
-                Box::new(ReportExemptions::new((spec.checker)(overlay)));
-            Monitor::Port(
-                match scope {
-                    NodeScope::All => property,
-                    NodeScope::None => Box::new(Unchecked),
-                    NodeScope::Most(permille) => {
-                        let nodes = u64::from(overlay.nodes());
-                        let max_exempt = nodes * u64::from(1_000 - permille) / 1_000;
-                        Box::new(MostNodes::new(
-                            property,
-                            usize::try_from(max_exempt).unwrap_or(0),
-                        ))
-                    }
-                    NodeScope::Only(included) => {
-                        let all = (0..overlay.nodes()).map(NodeId);
-                        let others = all.filter(|node| included.binary_search(node).is_err());
-                        Box::new(ExcludeNodes::new(property, others.collect()))
-                    }
-                },
-                *within,
-            )
-        });
-        checkers.chain(observers).chain(labeled).collect()
+            if has_metric(P::LABELED_METRICS, base)
+                && let Some(observer) = P::labeled_observer(name, base, label.unwrap_or_default())
+            {
+                monitors.push(Monitor::Metrics(observer));
+            }
+        }
+        monitors
+    }
+
+    fn requests_any(&self, metrics: &[Metric]) -> bool {
+        self.metrics.iter().any(|name| has_metric(metrics, name))
     }
 
     /// Checks the recorded history of a finished run.
@@ -369,8 +384,20 @@ impl MonitorConfig {
             };
             PropertyVerdict::from_property(&mut *property, &end)
         };
-        self.monitors().into_iter().map(verdict).collect()
+        let mut verdicts = Vec::new();
+        for monitor in self.monitors() {
+            verdicts.push(verdict(monitor));
+        }
+        verdicts
     }
+}
+
+fn has_metric(metrics: &[Metric], name: &str) -> bool {
+    metrics.iter().any(|it| it.name == name)
+}
+
+fn remove_metrics(names: &mut Vec<&str>, metrics: &[Metric]) {
+    names.retain(|name| !has_metric(metrics, name));
 }
 
 /// A property that always holds and records every observation.

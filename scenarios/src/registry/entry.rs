@@ -189,7 +189,11 @@ impl RegistryEntry {
 // These functions are compiled once per port instead of once per protocol.
 
 fn port_properties<P: PortSpec>() -> Vec<PropertyInfo> {
-    property_specs::<P>().iter().map(|it| it.info).collect()
+    let mut all = Vec::new();
+    for spec in &property_specs::<P>() {
+        all.push(spec.info);
+    }
+    all
 }
 
 fn describe_indication<P: PortSpec>(bytes: &[u8]) -> Option<String> {
@@ -205,10 +209,10 @@ fn explainer<P: PortSpec>(bound: &ViolatedBound<'_>) -> Option<Box<dyn AnyExplai
 }
 
 fn port_metrics<P: PortSpec>() -> Vec<Metric> {
-    let observers = P::observers().into_iter();
-    let metrics = observers.flat_map(|observer| observer.metrics).copied();
-    let deliveries = P::HAS_DELIVERY_METRIC.then_some(metrics::DELIVERIES);
-    let mut all: Vec<Metric> = deliveries.into_iter().chain(metrics).collect();
+    let mut all = Vec::from_iter(P::HAS_DELIVERY_METRIC.then_some(metrics::DELIVERIES));
+    for observer in &P::observers() {
+        all.extend(observer.metrics);
+    }
     for metric in P::LABELED_METRICS {
         if all.iter().all(|other| other.name != metric.name) {
             all.push(*metric);

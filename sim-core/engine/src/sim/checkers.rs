@@ -1,4 +1,6 @@
 //! The property and invariant checkers of a run, and the violations that they have found.
+//!
+//! This code is compiled once per port, so it uses loops where iterator adapters would generate many more functions.
 
 use std::any::Any;
 use std::hash::Hasher;
@@ -78,11 +80,13 @@ impl<P: Port> Checkers<P> {
 
     /// Returns the estimated memory usage of all checkers and metrics, in bytes.
     pub(super) fn accounted_bytes(&self) -> u64 {
-        let size = |entry: &CheckerEntry<P>| match &entry.check {
-            Check::Property { property, .. } => accounted_size(property),
-            Check::Invariant { .. } => 0,
-        };
-        BYTES_PER_HASHED_BYTE * self.entries.iter().map(size).sum::<u64>()
+        let mut size = 0;
+        for entry in &self.entries {
+            if let Check::Property { property, .. } = &entry.check {
+                size += accounted_size(property);
+            }
+        }
+        BYTES_PER_HASHED_BYTE * size
     }
 
     pub(super) fn is_empty(&self) -> bool {
@@ -119,14 +123,17 @@ impl<P: Port> Checkers<P> {
     }
 
     pub(super) fn fork(&self) -> Self {
-        let fork = |entry: &CheckerEntry<P>| CheckerEntry {
-            check: entry.check.clone(),
-            within: entry.within,
-            before: Vec::new(),
-            violation: entry.violation.clone(),
-        };
+        let mut entries = Vec::new();
+        for entry in &self.entries {
+            entries.push(CheckerEntry {
+                check: entry.check.clone(),
+                within: entry.within,
+                before: Vec::new(),
+                violation: entry.violation.clone(),
+            });
+        }
         Checkers {
-            entries: self.entries.iter().map(fork).collect(),
+            entries,
             first_metric_index: self.first_metric_index,
             measures_recovery: self.measures_recovery,
             saved: Vec::new(),
@@ -215,30 +222,20 @@ impl<P: Port> Checkers<P> {
     /// Returns the index of the first invariant for which `is_violated` returns true. Does not record the violation.
     pub(super) fn find_invariant(&self, is_violated: &dyn Fn(&Invariant) -> bool) -> Option<u32> {
         let is_match = |entry: &CheckerEntry<P>| matches!(&entry.check, Check::Invariant { invariant, .. } if is_violated(invariant));
-        (0..)
-            .zip(&self.entries)
-            .find_map(|(index, entry)| is_match(entry).then_some(index))
-    }
-
-    fn properties(&self) -> impl Iterator<Item = &dyn Property<P>> {
-        self.entries.iter().filter_map(|entry| match &entry.check {
-            Check::Property { property, .. } => Some(&**property),
-            Check::Invariant { .. } => None,
-        })
+        self.entries.iter().position(is_match).map(checker_id)
     }
 
     /// Returns the metrics collected so far.
     pub(super) fn measure(&self, end: &RunEnd) -> Vec<Measurement> {
-        let collectors = self.entries.iter().skip(self.first_metric_index);
-        let results = collectors.map(|entry| match &entry.check {
-            Check::Property { property, .. } => property.fork().finish(end),
-            Check::Invariant { .. } => CheckResult::NotExercised,
-        });
-        let measurements = results.map(|result| match result {
-            CheckResult::Measured(measurements) => measurements,
-            _ => Vec::new(),
-        });
-        measurements.flatten().collect()
+        let mut all = Vec::new();
+        for entry in &self.entries[self.first_metric_index.min(self.entries.len())..] {
+            if let Check::Property { property, .. } = &entry.check
+                && let CheckResult::Measured(measurements) = property.fork().finish(end)
+            {
+                all.extend(measurements);
+            }
+        }
+        all
     }
 
     pub(super) fn finish(&mut self, end: &RunEnd) -> Vec<PropertyVerdict> {
@@ -267,14 +264,23 @@ impl<P: Port> Checkers<P> {
                 }
             }
         };
-        self.entries.iter_mut().map(verdict).collect()
+        let mut verdicts = Vec::with_capacity(self.entries.len());
+        for entry in &mut self.entries {
+            verdicts.push(verdict(entry));
+        }
+        verdicts
     }
 }
 
 impl<P: Port> SavedCheckers for Checkers<P> {
     fn save(&mut self) -> u32 {
-        self.saved
-            .push(self.properties().map(|it| it.fork()).collect());
+        let mut copies = Vec::new();
+        for entry in &self.entries {
+            if let Check::Property { property, .. } = &entry.check {
+                copies.push(property.fork());
+            }
+        }
+        self.saved.push(copies);
         u32::try_from(self.saved.len() - 1).expect("there should be fewer than 2^32 saved checkers")
     }
 
@@ -296,16 +302,25 @@ impl<P: Port> SavedCheckers for Checkers<P> {
     }
 
     fn hash_properties(&self, hasher: &mut dyn Hasher) {
-        self.properties().for_each(|it| it.hash_state(hasher));
+        for entry in &self.entries {
+            if let Check::Property { property, .. } = &entry.check {
+                property.hash_state(hasher);
+            }
+        }
     }
 
     fn first_violation(&self) -> Option<u32> {
-        (0..)
-            .zip(&self.entries)
-            .find_map(|(index, entry)| entry.violation.as_ref().map(|_| index))
+        self.entries
+            .iter()
+            .position(|entry| entry.violation.is_some())
+            .map(checker_id)
     }
 
     fn has_state_invariants(&self) -> bool {
         self.has_unviolated_invariant(|invariant| !invariant.is_step())
     }
+}
+
+fn checker_id(index: usize) -> u32 {
+    u32::try_from(index).expect("there should be fewer than 2^32 checkers")
 }

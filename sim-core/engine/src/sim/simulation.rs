@@ -132,9 +132,11 @@ impl<'p, P: Node> Sim<'p, P> {
     pub fn watch_invariant(&mut self, name: &str) -> bool {
         let exists = self.engine.cluster.watch_invariant(name);
         // Invariants need the states of all nodes, so they are not checked if some nodes run in another instance.
-        let local_nodes = self.instance().map(|instance| instance.local_nodes.len());
-        self.engine.inspects_handlers |= exists
-            && local_nodes.is_none_or(|local_nodes| local_nodes == self.engine.processes.len());
+        let is_complete = match self.instance() {
+            Some(instance) => instance.local_nodes.len() == self.engine.processes.len(),
+            None => true,
+        };
+        self.engine.inspects_handlers |= exists && is_complete;
         exists
     }
 

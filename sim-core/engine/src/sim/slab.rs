@@ -37,8 +37,11 @@ impl<T> Slab<T> {
 
     /// Counts the occupied slots in linear time.
     pub(super) fn occupied(&self) -> usize {
-        let is_occupied = |slot: &&Slot<T>| matches!(slot, Slot::Occupied(_));
-        self.slots.iter().filter(is_occupied).count()
+        let (mut count, mut free) = (self.slots.len(), self.next_free);
+        while let Some(Slot::Vacant(next)) = self.slots.get(free as usize) {
+            (count, free) = (count - 1, *next);
+        }
+        count
     }
 
     /// Returns whether a slot holds a value.

@@ -169,8 +169,7 @@ impl<'p, P: Node> TypedCluster<'p, P> {
     }
 
     pub(super) fn watch_invariant(&mut self, name: &str) -> bool {
-        let mut all = P::invariants().into_iter();
-        let invariant = all.find(|invariant| invariant.info.name == name);
+        let invariant = find_invariant(P::invariants(), name);
         let exists = invariant.is_some();
         if let Some(invariant) = invariant {
             self.checkers.watch_invariant(invariant);
@@ -498,18 +497,15 @@ impl<P: Node> Cluster for TypedCluster<'_, P> {
             .has_unviolated_invariant(|invariant| !invariant.is_step())
         {
             all.reserve(4 * self.processes.len());
-            for (index, process) in self.processes.iter().enumerate() {
+            for index in 0..self.processes.len() {
                 let node = node_id(index);
-                process.collect_layers((node, is_up(node)), &mut all);
+                self.processes[index].collect_layers((node, is_up(node)), &mut all);
             }
         }
         // The invariants are also checked when another node crashes during this node's step.
         let mut after = Vec::new();
-        if self
-            .stepping_node
-            .take_if(|stepping| *stepping == node)
-            .is_some()
-        {
+        if self.stepping_node == Some(node) {
+            self.stepping_node = None;
             self.processes[node.index()].collect_layers((node, true), &mut after);
         }
         self.checkers.check_invariants(moment, node, [all, after]);
@@ -569,12 +565,10 @@ impl<P: Node> Cluster for TypedCluster<'_, P> {
         current.program == saved.program && current.disk == saved.disk
     }
 
-    fn check_saved_step(&self, node: NodeId, before_and_after: [u32; 2]) -> Option<u32> {
-        let [before, after] = before_and_after.map(|saved| {
-            let mut layers = Vec::new();
-            self.saved[saved as usize].collect_layers((node, true), &mut layers);
-            layers
-        });
+    fn check_saved_step(&self, node: NodeId, [old, new]: [u32; 2]) -> Option<u32> {
+        let (mut before, mut after) = (Vec::new(), Vec::new());
+        self.saved[old as usize].collect_layers((node, true), &mut before);
+        self.saved[new as usize].collect_layers((node, true), &mut after);
         self.checkers.find_invariant(&|invariant| {
             invariant.is_step()
                 && matches!(
@@ -620,7 +614,12 @@ fn restore_disk<D: Disk>(boot_state: &BootState) -> Option<D> {
     Some(disk)
 }
 
-/// Not generic, so that it is compiled once for all protocols.
+// These functions are not generic, so they are compiled once for all protocols.
+
+fn find_invariant(all: Vec<Invariant>, name: &str) -> Option<Invariant> {
+    all.into_iter().find(|it| it.info.name == name)
+}
+
 fn first_summary(layers: &[NodeLayer<'_>]) -> Option<StateSummary> {
     layers.iter().find_map(|it| it.layer.state_summary())
 }

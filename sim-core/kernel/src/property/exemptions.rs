@@ -61,19 +61,18 @@ impl<P: Port> Property<P> for ReportExemptions<P> {
                 strict,
                 Some(CheckResult::Held(_) | CheckResult::NotExercised)
             ) {
-                self.omitting_nodes.sort();
-                let nodes: Vec<_> = self
-                    .omitting_nodes
-                    .iter()
-                    .map(|node| node.0.to_string())
-                    .collect();
-                let plural = if nodes.len() == 1 { "" } else { "s" };
-                let nodes = nodes.join(", ");
-                summary.push_str(&format!(
-                    "; exempt after omitting messages: node{plural} {nodes}"
-                ));
+                summary.push_str(&exemption_note(&mut self.omitting_nodes));
             }
         }
         result
     }
+}
+
+/// Not generic, so that it is compiled once for all ports.
+fn exemption_note(nodes: &mut [NodeId]) -> String {
+    nodes.sort();
+    let nodes: Vec<_> = nodes.iter().map(|node| node.0.to_string()).collect();
+    let plural = if nodes.len() == 1 { "" } else { "s" };
+    let nodes = nodes.join(", ");
+    format!("; exempt after omitting messages: node{plural} {nodes}")
 }
