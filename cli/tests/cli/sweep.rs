@@ -5,7 +5,9 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
-use crate::common::{assert_success, library_path, output_of, stormglass, temp_dir, to_text};
+use crate::common::{
+    assert_success, library_path, output_of, run_successfully, stormglass, temp_dir, to_text,
+};
 
 const FILES: [&str; 5] = [
     "runs.jsonl",
@@ -356,4 +358,28 @@ fn different_build_repeats_completed_runs() {
     let (code, stderr) = run(this_build, &[&merge[..], &["--mixed-builds"]].concat());
     assert_eq!(code, Some(0), "{stderr}");
     assert!(table(shards.path()) == first, "runs.csv differs");
+}
+
+#[test]
+fn table_shows_the_exact_parameter_values() {
+    let directory = temp_dir();
+    let scenario = r#"Scenario(name: "z", params: {"z": 0.1}, nodes: 2, network: (loss: "z"), protocol: BestEffortMulticast,
+        links: Reliable, workload: [(at: "1ms", node: 0, do: Multicast("x"))], expect: ["always no_duplication"])"#;
+    fs::write(directory.path().join("z.ron"), scenario).unwrap();
+    let values = [
+        "1e-30",
+        "7e-23",
+        "0.09090909090909091",
+        "0.21291890726713458",
+    ];
+    let axis = format!("z={}", values.join(","));
+    let table = run_successfully(
+        directory.path(),
+        &["sweep", "z.ron", "-s", &axis, "--seeds", "1"],
+    );
+    let rows = table.lines().filter(|line| line.ends_with("1/1"));
+    let shown: Vec<_> = rows
+        .filter_map(|row| row.split_whitespace().next())
+        .collect();
+    assert_eq!(shown, values);
 }
