@@ -1,17 +1,17 @@
 //! Formats the commands that reports suggest.
 
+use std::env;
 use std::sync::LazyLock;
 
-/// Returns the command that starts this program: `stormglass`, or `cargo run --` if the program was built from a user's
-/// crate.
+/// Returns the command that starts this program: its name, or `cargo run --` if Cargo started it from a user's crate.
 pub fn program_name() -> &'static str {
-    static PROGRAM: LazyLock<&str> = LazyLock::new(|| {
-        let path = std::env::current_exe().unwrap_or_default();
-        let is_user_crate = path.file_stem().is_some_and(|name| name != "stormglass");
-        if is_user_crate {
-            "cargo run --"
-        } else {
-            "stormglass"
+    static PROGRAM: LazyLock<String> = LazyLock::new(|| {
+        let path = env::current_exe().unwrap_or_default();
+        let name = path.file_name().and_then(|name| name.to_str());
+        match name.map(|name| name.trim_end_matches(env::consts::EXE_SUFFIX)) {
+            None | Some("stormglass") => "stormglass".to_owned(),
+            Some(_) if env::var_os("CARGO_MANIFEST_DIR").is_some() => "cargo run --".to_owned(),
+            Some(name) => shell_quote(name),
         }
     });
     &PROGRAM

@@ -2,11 +2,11 @@
 
 use std::fs;
 use std::path::Path;
-use std::process::{Child, Output, Stdio};
+use std::process::{Child, Command, Output, Stdio};
 
 use serde_json::Value;
 
-use crate::common::{output_of, repository_root, stormglass, temp_dir};
+use crate::common::{BUILD_ID, PROGRAM, output_of, repository_root, stormglass, temp_dir, to_text};
 
 /// Runs the command in the repository root, and saves its runs in a temporary directory.
 fn run_in_repository(arguments: &[&str]) -> Output {
@@ -296,4 +296,22 @@ fn concurrent_identical_runs_share_a_run_directory() {
     assert_eq!(lines.filter(Result::is_ok).count(), 8, "{index}");
     let trace = run_in_repository(&["trace", &latest.display().to_string()]);
     assert_eq!((trace.status.code(), trace.stderr), (Some(0), vec![]));
+}
+
+#[test]
+fn renamed_binary_suggests_cargo_only_under_cargo() {
+    // A hard link must be on the same file system as its target.
+    let directory = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
+    let renamed = directory
+        .path()
+        .join(format!("sg-0.1{}", std::env::consts::EXE_SUFFIX));
+    fs::hard_link(PROGRAM, &renamed).unwrap();
+    let mut command = Command::new(renamed);
+    command.args(["run", "eager", "--set", r#"expect=["messages == 0"]"#]);
+    command.current_dir(&directory).env(BUILD_ID.0, BUILD_ID.1);
+
+    let report = to_text(&output_of(command.env("CARGO_MANIFEST_DIR", ".")).stdout);
+    assert!(report.contains(" cargo run -- view latest"), "{report}");
+    let report = to_text(&output_of(command.env_remove("CARGO_MANIFEST_DIR")).stdout);
+    assert!(report.contains(" sg-0.1 view latest"), "{report}");
 }
