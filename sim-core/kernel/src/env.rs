@@ -41,8 +41,8 @@ pub struct Env {
     /// Counts of clock reads and sampled durations. The driver uses them to decide whether a clock or slowdown fault
     /// has fired, which is the case only if the node used an affected value.
     pub reads: ReadCounts,
-    /// The number of messages for other nodes that protocols have passed to a link layer, or `None` if there is no link
-    /// layer. The link layer updates this counter, and only the driver reads it.
+    /// The number of messages for other nodes that the protocol has passed to a link layer since the last effect, or
+    /// `None` if there is no link layer. The link layer increments this counter, and the driver resets it.
     pub link_sends: Option<u64>,
     /// The Byzantine state of this node. Honest protocols never read it.
     pub adversary: Adversary,

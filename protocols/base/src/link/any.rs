@@ -14,6 +14,7 @@ use core::marker::PhantomData;
 use derive_more::Display;
 use kernel::canonical::serialize_framed;
 use kernel::disk::DiskPair;
+use kernel::env::Env;
 use kernel::prelude::*;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
@@ -85,19 +86,13 @@ impl<M: Payload, Q: Guarantee> Protocol for AnyLink<M, Q> {
         };
         let event = match event {
             Event::Boot(Boot { disk, incarnation }) => {
-                fx.env().link_sends.get_or_insert(0);
                 let disk = DiskPair {
                     upper: disk.into_log(),
                     lower: (),
                 };
                 Event::Boot(Boot { disk, incarnation })
             }
-            Event::Request(sent) => {
-                let env = fx.env();
-                let remote_receivers = sent.to.receivers(env.me, &env.overlay).remote_count();
-                *env.link_sends.get_or_insert(0) += remote_receivers;
-                Event::Request(sent.map(AnyMessage::new))
-            }
+            Event::Request(sent) => Event::Request(sent.map(AnyMessage::new)),
             Event::Indication(Arrival { from, msg }) => match msg {
                 WireMessage::Framed(frame) => Event::Indication(Arrival { from, msg: *frame }),
                 WireMessage::Bare(_) => return fx.mark(UNEXPECTED_FRAME),
@@ -115,8 +110,51 @@ impl<M: Payload, Q: Guarantee> Protocol for AnyLink<M, Q> {
 }
 
 /// Passes an event to the layers. This function is not generic, so it is compiled only once.
-fn dispatch(layers: &mut Layers, event: Event<Layers>, mut fx: &mut dyn Emit<Layers>) {
-    layers.on(event, &mut fx);
+fn dispatch(layers: &mut Layers, event: Event<Layers>, fx: &mut dyn Emit<Layers>) {
+    let uncounted = match &event {
+        Event::Request(sent) => remote_count(sent.to, fx.env()),
+        _ => 0,
+    };
+    let mut counter = SendCounter { uncounted, fx };
+    layers.on(event, &mut counter);
+    // The layers have buffered or dropped the remaining messages.
+    counter.count(counter.uncounted);
+}
+
+fn remote_count(to: Group, env: &Env) -> u64 {
+    to.receivers(env.me, &env.overlay).remote_count()
+}
+
+/// An effect sink that counts each message of a request together with its frame. For example, if a node crashes after
+/// the second frame of a multicast, it has sent two messages.
+struct SendCounter<'a> {
+    uncounted: u64,
+    fx: &'a mut dyn Emit<Layers>,
+}
+
+impl SendCounter<'_> {
+    fn count(&mut self, messages: u64) {
+        self.uncounted -= messages;
+        *self.env().link_sends.get_or_insert(0) += messages;
+    }
+}
+
+impl Emit<Layers> for SendCounter<'_> {
+    fn emit(&mut self, effect: Effect<Layers>) {
+        if let (Effect::Request(Transmit { to, msg }), 1..) = (&effect, self.uncounted) {
+            let to = match msg {
+                Hop::Direct(_) => *to,
+                Hop::Flooded(flood) => flood.to,
+            };
+            let messages = remote_count(to, self.env());
+            self.count(messages.min(self.uncounted));
+        }
+        self.fx.emit(effect);
+    }
+
+    fn env(&mut self) -> &mut Env {
+        self.fx.env()
+    }
 }
 
 /// Passes a graceful departure to the layers. Like [`dispatch`], it is compiled only once.

@@ -123,7 +123,7 @@ impl<P: Port> Checkers<P> {
     }
 
     pub(super) fn fork(&self) -> Self {
-        let mut entries = Vec::new();
+        let mut entries = Vec::with_capacity(self.entries.len());
         for entry in &self.entries {
             entries.push(CheckerEntry {
                 check: entry.check.clone(),

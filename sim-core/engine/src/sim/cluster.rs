@@ -92,6 +92,8 @@ pub enum ErasedEffect {
     Mark(&'static str),
     /// Sets a gauge.
     Gauge(&'static str, u64),
+    /// Counts messages that the protocol passed to a link layer. A crash discards this like any other effect.
+    CountSends(u64),
 }
 
 impl ErasedEffect {
@@ -104,7 +106,7 @@ impl ErasedEffect {
                 Some(ValueRef::Timer(slot))
             }
             ErasedEffect::Persist { slot, .. } => Some(ValueRef::Write(slot)),
-            ErasedEffect::Mark(_) | ErasedEffect::Gauge(..) => None,
+            ErasedEffect::Mark(_) | ErasedEffect::Gauge(..) | ErasedEffect::CountSends(_) => None,
         }
     }
 }
@@ -128,6 +130,15 @@ pub struct HandlerContext {
 }
 
 impl HandlerContext {
+    /// Moves the count in [`Env::link_sends`] to the current position in the effect list.
+    #[inline]
+    pub fn flush_link_sends(&mut self) {
+        if let Some(count @ 1..) = self.env.link_sends {
+            self.env.link_sends = Some(0);
+            self.effects.push(ErasedEffect::CountSends(count));
+        }
+    }
+
     /// Prepares the environment for a handler of `node`, whose clocks read `now`.
     #[inline]
     pub fn set_node_and_clock(&mut self, node: NodeId, now: SimTime) {

@@ -75,7 +75,10 @@ impl AnyEngine<'_> {
     pub(super) fn total_counters(&self) -> Counters {
         let counters = self.event_log.counters();
         Counters {
-            sends: self.step.env.link_sends.unwrap_or(counters.messages),
+            sends: match self.step.env.link_sends {
+                Some(_) => counters.sends,
+                None => counters.messages,
+            },
             ..counters.clone()
         }
     }

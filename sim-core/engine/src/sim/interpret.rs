@@ -68,6 +68,7 @@ impl AnyEngine<'_> {
         }
         self.activity.set(Activity::Protocol);
         self.cluster.handle(node, input, &mut self.step);
+        self.step.flush_link_sends();
         self.activity.set(Activity::Engine);
         if has_visible_faults {
             self.attribute_fault_effects(node, cause);
@@ -183,6 +184,10 @@ impl AnyEngine<'_> {
                 if let Some(gauges) = self.event_log.gauges() {
                     gauges.set(name, node, value, (now, Some(cause.event)));
                 }
+                return Ok(());
+            }
+            ErasedEffect::CountSends(count) => {
+                self.event_log.counters_mut().sends += count;
                 return Ok(());
             }
             ErasedEffect::Persist { slot, hash } => match self.write(node, slot, hash, cause) {

@@ -208,6 +208,7 @@ struct EffectBuffer<'a, P: Node> {
 impl<P: Node> Emit<P> for EffectBuffer<'_, P> {
     #[inline]
     fn emit(&mut self, effect: Effect<P>) {
+        self.context.flush_link_sends();
         let effect = match effect {
             Effect::Request(Transmit { to, msg }) => {
                 let digest = digest(&msg);

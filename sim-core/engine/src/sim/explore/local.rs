@@ -432,6 +432,7 @@ impl<'e, 's> Locals<'e, 's> {
         let result = catch_unwind(AssertUnwindSafe(|| {
             engine.cluster.handle(node, event, context)
         }));
+        context.flush_link_sends();
         let effects = std::mem::take(&mut context.effects);
         if !self.mode.has_clock && context.env.reads.wall + context.env.reads.monotonic > 0 {
             return Err(Abort::NeedsClock);
@@ -471,7 +472,7 @@ impl<'e, 's> Locals<'e, 's> {
                 }
                 ErasedEffect::Disarm { .. } => interned.push(LocalEffect::Disarm(value)),
                 ErasedEffect::Persist { .. } => interned.push(LocalEffect::Persist(value)),
-                ErasedEffect::Mark(_) | ErasedEffect::Gauge(..) => (),
+                ErasedEffect::Mark(_) | ErasedEffect::Gauge(..) | ErasedEffect::CountSends(_) => (),
             }
         }
         interned
