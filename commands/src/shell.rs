@@ -1,17 +1,20 @@
 //! Formats the commands that reports suggest.
 
 use std::env;
+use std::path::PathBuf;
 use std::sync::LazyLock;
 
-/// Returns the command that starts this program: its name, or `cargo run --` if Cargo started it from a user's crate.
+/// Returns the command that starts this program: `stormglass`, `cargo run --` if Cargo started a user's crate, or else
+/// the path that the user typed.
 pub fn program_name() -> &'static str {
     static PROGRAM: LazyLock<String> = LazyLock::new(|| {
-        let path = env::current_exe().unwrap_or_default();
-        let name = path.file_name().and_then(|name| name.to_str());
-        match name.map(|name| name.trim_end_matches(env::consts::EXE_SUFFIX)) {
-            None | Some("stormglass") => "stormglass".to_owned(),
-            Some(_) if env::var_os("CARGO_MANIFEST_DIR").is_some() => "cargo run --".to_owned(),
-            Some(name) => shell_quote(name),
+        let path = PathBuf::from(env::args_os().next().unwrap_or("stormglass".into()));
+        if path.file_stem().is_none_or(|name| name == "stormglass") {
+            "stormglass".to_owned()
+        } else if env::var_os("CARGO_MANIFEST_DIR").is_some() {
+            "cargo run --".to_owned()
+        } else {
+            shell_quote(&path.to_string_lossy())
         }
     });
     &PROGRAM

@@ -306,12 +306,12 @@ fn renamed_binary_suggests_cargo_only_under_cargo() {
         .path()
         .join(format!("sg-0.1{}", std::env::consts::EXE_SUFFIX));
     fs::hard_link(PROGRAM, &renamed).unwrap();
-    let mut command = Command::new(renamed);
+    let mut command = Command::new(&renamed);
     command.args(["run", "eager", "--set", r#"expect=["messages == 0"]"#]);
     command.current_dir(&directory).env(BUILD_ID.0, BUILD_ID.1);
 
     let report = to_text(&output_of(command.env("CARGO_MANIFEST_DIR", ".")).stdout);
     assert!(report.contains(" cargo run -- view latest"), "{report}");
     let report = to_text(&output_of(command.env_remove("CARGO_MANIFEST_DIR")).stdout);
-    assert!(report.contains(" sg-0.1 view latest"), "{report}");
+    assert!(report.contains(renamed.to_str().unwrap()), "{report}");
 }

@@ -9,6 +9,7 @@ use crate::error::Error;
 use crate::exit::Exit;
 use crate::output::console::Console;
 use crate::output::write::already_exists;
+use crate::shell::program_name;
 
 const NODE: &str = include_str!("../../../template/python/node.py");
 const SCENARIO: &str = include_str!("../../../template/python/scenario.ron");
@@ -28,9 +29,10 @@ pub fn create_python_node(out: Console, name: &str) -> Result<Exit, Error> {
     create_file(&format!("{name}/{name}.ron"), &scenario)?;
     create_file(&format!("{name}/node.py"), NODE)?;
     create_file(&format!("{name}/stormglass.py"), external::PYTHON_LIBRARY)?;
+    let program = program_name();
     out.print(format_args!(
         "created  {name}/   (a node, a scenario, the node library)\n\
-         run      stormglass run {name}/{name}.ron\n\
+         run      {program} run {name}/{name}.ron\n\
          edit     {name}/node.py\n"
     ));
     Ok(Exit::Success)

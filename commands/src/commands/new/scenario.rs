@@ -22,6 +22,7 @@ use crate::exit::Exit;
 use crate::output::console::Console;
 use crate::output::reference::Reference;
 use crate::output::write::already_exists;
+use crate::shell::program_name;
 
 /// Writes `NAME.ron` with a scenario for `protocol`.
 pub fn create_from_template(
@@ -43,9 +44,10 @@ pub fn create_from_template(
     let name = validate_name(name)?;
     let text = generate_scenario(registry, &Reference::new(registry), entry, name);
     create_file(&format!("{name}.ron"), &text)?;
+    let program = program_name();
     out.print(format_args!(
-        "created  {name}.ron   ({} lines, commented)\nrun      stormglass run {name}.ron\n\
-             help     stormglass explain scenario   (all fields and their defaults)\n",
+        "created  {name}.ron   ({} lines, commented)\nrun      {program} run {name}.ron\n\
+             help     {program} explain scenario   (all fields and their defaults)\n",
         text.lines().count()
     ));
     Ok(Exit::Success)
@@ -96,7 +98,8 @@ pub fn copy_builtin(
         create_file(path, text)?;
         out.print(format_args!("created  {path}\n"));
     }
-    out.print(format_args!("run      stormglass run {name}.ron\n"));
+    let program = program_name();
+    out.print(format_args!("run      {program} run {name}.ron\n"));
     Ok(Exit::Success)
 }
 
@@ -380,7 +383,7 @@ Scenario(
     name: "NAME",
     about: "A one-line summary of this scenario.",
     seed: 1,                                     // the same seed gives the same run on any machine
-NODES    network: (latency: Uniform(min: "1ms", max: "5ms")),   // also: loss: 0.1, duplicate: 0.01
+NODES    network: (latency: Uniform(min: "1ms", max: "5ms")),   // also: loss: 0.1, unless the links are `Assumed`
 "#;
 
 const NODES: &str = r#"    params: { "n": 5 },                          // override with -p n=7

@@ -9,6 +9,7 @@ use crate::error::Error;
 use crate::exit::Exit;
 use crate::output::sweep_table;
 use crate::saved::shards::write_and_print_results;
+use crate::shell::program_name;
 
 impl<'a> Sweep<'a> {
     /// Lists the id and parameters of each run.
@@ -112,12 +113,13 @@ impl<'a> Sweep<'a> {
                 ));
             }
             let dir = self.dir.display();
+            let program = program_name();
             let missing = match merged.missing.len() {
                 0 => "the sweep is complete".to_owned(),
                 count => format!("the sweep is missing {count} runs"),
             };
             self.out.print(format_args!(
-                "{} runs of shard {}; {missing}\nsaved      {dir}\nnext       stormglass merge {dir}\n",
+                "{} runs of shard {}; {missing}\nsaved      {dir}\nnext       {program} merge {dir}\n",
                 rows.len(),
                 self.shard,
             ));

@@ -13,6 +13,7 @@ use crate::args::parse_integer;
 use crate::error::Error;
 use crate::exit::Exit;
 use crate::output::console::Console;
+use crate::shell::program_name;
 use crate::shell::shell_quote;
 
 /// Arguments of `stormglass udp keygen`.
@@ -53,10 +54,11 @@ pub fn keygen(out: Console, args: &KeygenArgs) -> Result<Exit, Error> {
     let result = file.and_then(|mut file| file.write_all(peers.to_string().as_bytes()));
     result.map_err(|error| Error::file(&path, error))?;
     let dir = shell_quote(&args.directory.to_string_lossy());
+    let program = program_name();
     out.print(format_args!(
         "created  {} keys ({dir}/node-0.key, ...); copy each key only to its node's host\n\
          created  {dir}/peers.ron; fill in the real addresses, then copy it to every host\n\
-         run      stormglass udp node FILE --id 0 --peers {dir}/peers.ron --key {dir}/node-0.key --fresh\n",
+         run      {program} udp node FILE --id 0 --peers {dir}/peers.ron --key {dir}/node-0.key --fresh\n",
         args.nodes
     ));
     Ok(Exit::Success)
