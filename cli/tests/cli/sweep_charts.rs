@@ -8,7 +8,7 @@ use scenarios::storage::run_directory::latest;
 use viz::results::{ChartSpec, Results, charts};
 use viz::{Body, Theme, Unit};
 
-use crate::common::{run_successfully, temp_dir};
+use crate::common::{run_combined, run_successfully, temp_dir};
 
 /// Three protocols with two parameters. The variants also differ in their links and their number of requests.
 const COST: &str = r#"Scenario(name: "cost", params: {"n": 8, "loss": 0.0}, nodes: "n", network: (loss: "loss"),
@@ -174,6 +174,84 @@ fn table_separates_the_protocol_from_its_links() {
         table_row(&printed, &["eager"])[4..],
         ["240", "240", "240", "1/1"]
     );
+}
+
+/// Returns a scenario with one eager multicast among six nodes.
+fn multicast(fields: &str) -> String {
+    format!(
+        r#"Scenario(name: "s", params: {{"n": 6}}, nodes: "n", protocol: EagerMulticast, sweep: (vary: {{"n": [6]}}),
+        workload: [(at: "1ms", node: 0, do: Multicast("x"))], {fields})"#
+    )
+}
+
+#[test]
+fn cost_excludes_the_sends_that_a_crash_prevents() {
+    for links in [
+        "Assumed(Reliable)",
+        "Reliable",
+        "Fifo",
+        "Authenticated",
+        "Logged",
+    ] {
+        // Each of the other five nodes sends five messages.
+        for (node, sends) in [(0, 2), (3, 1), (3, 5)] {
+            let fields = format!(
+                r#"links: {links}, faults: [Crash(node: {node}, when: AfterSends({sends}))], stop: (at: "50ms")"#
+            );
+            let printed = sweep(temp_dir().path(), &multicast(&fields), &[]);
+            // A relay first acknowledges the message that it received.
+            let acks = u32::from(node != 0 && !links.starts_with("Assumed"));
+            assert_eq!(
+                table_row(&printed, &["6"])[2],
+                (25 + sends - acks).to_string(),
+                "{fields}"
+            );
+        }
+    }
+}
+
+#[test]
+fn message_kinds_and_any_percentile_can_be_measured() {
+    let directory = temp_dir();
+    let options = [
+        "--measure",
+        "messages(Ack)",
+        "-y",
+        "p95(delivery_latency)",
+        "--plot",
+        "p.svg",
+    ];
+    let scenario = multicast(r#"links: Reliable, network: (latency: Fixed("2ms"))"#);
+    let printed = sweep(directory.path(), &scenario, &options);
+    assert!(
+        table_row(&printed, &["6"]).ends_with(&["30", "2ms", "1/1"]),
+        "{printed}"
+    );
+    run_successfully(
+        directory.path(),
+        &["plot", "latest", "-y", "messages(Ack)", "-o", "a.svg"],
+    );
+    for (command, option, value, error) in [
+        ("sweep", "--measure", "messages(Akc)", "not a message kind"),
+        ("run", "--measure", "messages(Akc)", "not a message kind"),
+        ("sweep", "-s", "network.loss=0..=0.3", "Lin(0, 0.3, 5)"),
+    ] {
+        let (printed, code) = run_combined(directory.path(), &[command, "s.ron", option, value]);
+        assert!(code == Some(2) && printed.contains(error), "{printed}");
+    }
+}
+
+#[test]
+fn table_states_which_limit_ended_the_runs() {
+    let directory = temp_dir();
+    assert!(!sweep(directory.path(), &multicast(""), &[]).contains("note:"));
+    for (limit, note) in [
+        (r#"stop.at="1001us""#, "1 of 1 run reached `stop.at`"),
+        ("stop.events=20", "1 of 1 run ended at an event limit"),
+    ] {
+        let (printed, _) = run_combined(directory.path(), &["sweep", "s.ron", "--set", limit]);
+        assert!(printed.contains(note), "{printed}");
+    }
 }
 
 /// The name of a service can contain the word for any unit.

@@ -328,6 +328,17 @@ fn values_are_compared_exactly_or_rejected() {
 }
 
 #[test]
+fn equal_floats_in_json_are_one_value() {
+    let directory = temp_dir();
+    let history = r#"[{"process": 0, "type": "invoke", "f": "write", "value": 7e-23},
+        {"process": 0, "type": "ok", "f": "write", "value": 7e-23},
+        {"process": 0, "type": "invoke", "f": "read", "value": null},
+        {"process": 0, "type": "ok", "f": "read", "value": 70e-24}]"#;
+    fs::write(directory.path().join("h.json"), history).unwrap();
+    assert_command(&directory, "check-history h.json", 0, "PASS");
+}
+
+#[test]
 fn dot_weights_are_valid_or_rejected() {
     let directory = temp_dir();
     let scenario = r#"Scenario(name: "g", nodes: 2, topology: File("g.dot", "1ms"), protocol: BestEffortMulticast,

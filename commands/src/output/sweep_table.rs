@@ -1,6 +1,7 @@
 //! The summary of a sweep: one row per point, the fits, and the results of the assertions.
 
 use comfy_table::{CellAlignment, ContentArrangement, Table, presets};
+use kernel::summary::pluralize;
 use scenarios::sweep::{
     LINK_OVERHEAD, RunRow, SweepAssertionResult, SweepDescription, SweepPoint, SweepVerdict,
     UnmetAssertion, VerdictCounts, group_by_point,
@@ -106,6 +107,29 @@ pub fn format_table(description: &SweepDescription, rows: &[RunRow], out: Consol
     );
     if let more @ 1.. = points.len().saturating_sub(MAX_POINTS) {
         text.push_str(&out.style(Style::Dim, format!("  … {more} more points in runs.csv\n")));
+    }
+    let stopped_by = |reason: &str| {
+        rows.iter()
+            .filter(|row| row.get("stop_reason").as_deref() == Some(reason))
+            .count()
+    };
+    let (total, timed_out) = (rows.len(), stopped_by("Time"));
+    for (count, note) in [
+        (
+            timed_out,
+            "reached `stop.at`, so their counts depend on that limit",
+        ),
+        (
+            total - timed_out - stopped_by("Quiescent"),
+            "ended at an event limit, a memory limit or a panic, so their metrics are incomplete",
+        ),
+    ] {
+        if count > 0 {
+            text.push_str(&format!(
+                "  note: {count} of {} {note}\n",
+                pluralize(total as u64, "run")
+            ));
+        }
     }
     format!("\n{text}\n")
 }

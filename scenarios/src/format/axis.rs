@@ -199,6 +199,16 @@ impl AxisParser<'_> {
                 "a range with units must continue a progression, as in `[5ms, 10ms, 20ms..=80ms]`";
             return self.error(raw, title, label, None);
         }
+        if values.is_empty() && (first.fract() != 0.0 || last.fract() != 0.0) {
+            let title =
+                "a range of fractions must continue a progression, as in `[0, 0.1, 0.2..=0.5]`";
+            let spaced = format!("Lin({}, {}, 5)", format_number(first), format_number(last));
+            let help = (
+                format!("for five evenly spaced values, write `{spaced}` as the axis"),
+                spaced,
+            );
+            return self.error(raw, title, "unknown step size", Some(help));
+        }
         let mut preceding = Vec::new();
         for value in &*values {
             match value {
@@ -274,7 +284,12 @@ impl AxisParser<'_> {
     /// Infers the arithmetic or geometric step from the preceding values.
     fn infer_step(&self, raw: RawRon<'_>, preceding: &[f64], first: f64) -> Option<Step> {
         match preceding {
-            [] => return Some(Step::Add(1.0)),
+            [] => {
+                return Some(Step::Add {
+                    difference: 1.0,
+                    decimals: 0,
+                });
+            }
             [only_term] => {
                 let only_term = format_number(*only_term);
                 let title = "a progression requires three terms";
@@ -288,7 +303,12 @@ impl AxisParser<'_> {
         }
         let terms: Vec<f64> = preceding.iter().copied().chain([first]).collect();
         let (start, second) = (terms[0], terms[1]);
-        let add = Step::Add(second - start);
+        let is_exact =
+            |decimals: &usize| terms.iter().all(|it| round_decimals(*it, *decimals) == *it);
+        let add = Step::Add {
+            difference: second - start,
+            decimals: (0..DECIMALS_MAX).find(is_exact).unwrap_or(DECIMALS_MAX),
+        };
         let multiply = Step::Multiply(second / start);
         for step in [add, multiply] {
             let fits = terms.windows(2).all(|pair| match pair {
@@ -409,17 +429,35 @@ fn round_significant(number: f64) -> f64 {
     format!("{number:.11e}").parse().unwrap_or(number)
 }
 
+/// Enough decimal places to identify any `f64`.
+const DECIMALS_MAX: usize = 340;
+
+fn round_decimals(number: f64, decimals: usize) -> f64 {
+    // Adding zero turns -0 into 0.
+    format!("{number:.decimals$}").parse().unwrap_or(number) + 0.0
+}
+
+/// The step of a progression. Terms are rounded as decimal numbers, so that 0.3 follows 0.1 and 0.2.
 #[derive(Clone, Copy)]
 enum Step {
-    Add(f64),
+    Add { difference: f64, decimals: usize },
     Multiply(f64),
 }
 
 impl Step {
     fn next(self, number: f64) -> f64 {
         match self {
-            Step::Add(operand) => number + operand,
-            Step::Multiply(operand) => number * operand,
+            Step::Add {
+                difference,
+                decimals,
+            } => round_decimals(number + difference, decimals),
+            Step::Multiply(ratio) => {
+                let product = number * ratio;
+                let rounded = round_significant(product);
+                // A larger difference is not a rounding error: 2^40 has 13 significant digits.
+                let is_noise = (rounded - product).abs() <= 4.0 * f64::EPSILON * product.abs();
+                if is_noise { rounded } else { product }
+            }
         }
     }
 

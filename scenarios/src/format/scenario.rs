@@ -39,7 +39,7 @@ use crate::syntax::diagnostic::{Code, Diagnostic};
 use crate::syntax::fields::{FieldType, Fields};
 use crate::syntax::file::FileReference;
 use crate::syntax::forms::{Constructor, Form, Leaf, list, structure};
-use crate::syntax::message_text::sanitize_input;
+use crate::syntax::message_text::{join_names, sanitize_input};
 use crate::syntax::node_names::NodeNames;
 use crate::syntax::params::parse_params;
 use crate::syntax::raw::{RawRon, ShallowValue};
@@ -309,7 +309,18 @@ impl Scenario {
         let labeled = labeled(&text).or_else(|| labeled(split_label(&text).1?));
         let mut metrics = self.protocol.entry.metrics.clone();
         metrics.extend(labeled.transpose().map_err(|error| error.to_message())?);
-        MetricExpr::parse(&text, &available_metrics(metrics).collect::<Vec<_>>())
+        let (expr, info) =
+            MetricExpr::parse(&text, &available_metrics(metrics).collect::<Vec<_>>())?;
+        if let Some(kind) = &expr.kind
+            && let Some(kinds) = self.protocol.entry.message_kinds()
+            && !kinds.contains(&kind.as_str())
+        {
+            let (kind, kinds) = (sanitize_input(kind), join_names(kinds.iter().copied()));
+            return Err(format!(
+                "`{kind}` is not a message kind; the protocol and its links send: {kinds}"
+            ));
+        }
+        Ok((expr, info))
     }
 
     /// Returns whether an enabled assertion or the `measure` list uses the metric `name`.

@@ -9,7 +9,7 @@ use kernel::time::SimDuration;
 
 use super::axis;
 use super::entry::{MetricKind, MetricUnit};
-use super::expect::AssertionVocabulary;
+use super::expect::{AssertionVocabulary, MetricExpr};
 use super::sweep_assertions::{SweepAssertion, SweepAssertionKind};
 use crate::metrics::canonical_name;
 use crate::syntax::context::Context;
@@ -40,6 +40,8 @@ pub struct Sweep {
     pub expect: Vec<SweepAssertion>,
     /// Per-run metrics to measure in addition to those that assertions use.
     pub measure: Vec<String>,
+    /// Requested expressions that need their own column, such as `messages(Ack)` or `p95(call_latency)`.
+    pub extra_columns: Vec<(MetricExpr, MetricUnit)>,
     /// Predictions from the literature, shown next to the measurements.
     pub theory: Vec<Prediction>,
     /// The citation for the predictions, such as `Demers et al. 1987, table 1`. May be empty.
@@ -145,6 +147,7 @@ fn parse_sweep_fields(f: &mut Fields<'_>, vocabulary: Option<&AssertionVocabular
         seeds: parse_seeds(f),
         expect: parse_assertions(f, vocabulary),
         measure: parse_measure(f, vocabulary),
+        extra_columns: Vec::new(),
         theory: parse_theory(f, &axes, vocabulary),
         source: f.field(
             "source",

@@ -78,32 +78,41 @@ impl Column {
     }
 }
 
+/// Returns the statistics that a row has for each measured metric of this kind.
+pub(super) fn recorded_statistics(kind: MetricKind) -> Vec<Option<Statistic>> {
+    match kind {
+        MetricKind::Scalar => vec![None],
+        MetricKind::Distribution => DISTRIBUTION_STATISTICS.map(Some).to_vec(),
+        MetricKind::Gauge => GAUGE_STATISTICS.map(|(_, it)| Some(it)).to_vec(),
+    }
+}
+
 /// Returns every column that the rows of a scenario can have. A distribution or gauge is in the rows only if it is
 /// measured.
 pub(super) fn metric_columns(scenario: &Scenario) -> Vec<Column> {
     let mut columns = vec![Column::of_metric(LINK_OVERHEAD, None, MetricUnit::Number)];
     for info in available_metrics(scenario.port_metrics()) {
-        let statistics = match info.kind {
-            MetricKind::Scalar => vec![None],
-            MetricKind::Distribution => DISTRIBUTION_STATISTICS.map(Some).to_vec(),
-            MetricKind::Gauge => GAUGE_STATISTICS.map(|(_, it)| Some(it)).to_vec(),
-        };
         let column = |statistic| Column::of_metric(info.name, statistic, info.unit);
-        columns.extend(statistics.into_iter().map(column));
+        columns.extend(recorded_statistics(info.kind).into_iter().map(column));
     }
-    columns.extend(asserted_columns(scenario).map(|(column, ..)| column));
+    columns.extend(expression_columns(scenario).map(|(column, ..)| column));
     columns
 }
 
-/// Returns the column, the expression and the time window of each enabled metric assertion.
-pub(super) fn asserted_columns(
+/// Returns the column, the expression and the time window of each extra column and each enabled metric assertion.
+pub(super) fn expression_columns(
     scenario: &Scenario,
 ) -> impl Iterator<Item = (Column, &MetricExpr, TimeWindow)> {
     let enabled = scenario.expect.iter().filter(|it| it.is_enabled());
-    enabled.filter_map(|assertion| match &assertion.kind {
+    let asserted = enabled.filter_map(|assertion| match &assertion.kind {
         AssertionKind::Metric {
             expr, unit, window, ..
         } => Some((Column::new(expr, *window, *unit), expr, *window)),
         _ => None,
-    })
+    });
+    let window = TimeWindow::WholeRun;
+    let extra = scenario.sweep.extra_columns.iter();
+    extra
+        .map(move |(expr, unit)| (Column::new(expr, window, *unit), expr, window))
+        .chain(asserted)
 }

@@ -8,11 +8,11 @@ use std::path::PathBuf;
 use engine::trace::MODEL_VERSION;
 use kernel::canonical::StableHasher;
 
-use super::columns::metric_columns;
+use super::columns::{metric_columns, recorded_statistics};
 use super::theory;
 use crate::format::{
-    self, Diagnostic, Overrides, ReadResult, RegistryEntry, Scenario, Severity, SourceId, Sources,
-    Sweep, SweepSeeds, TraceLevel, Value, includes_point, read,
+    self, Diagnostic, MetricExpr, MetricUnit, Overrides, ReadResult, RegistryEntry, Scenario,
+    Severity, SourceId, Sources, Sweep, SweepSeeds, TraceLevel, Value, includes_point, read,
 };
 use crate::metrics;
 use crate::syntax::resolved::RonValue;
@@ -59,6 +59,7 @@ pub struct Plan {
     settings: Vec<Vec<AxisOverride>>,
     variants: Vec<Option<SourceId>>,
     measure: Vec<String>,
+    extra_columns: Vec<(MetricExpr, MetricUnit)>,
     theory: Vec<Vec<(String, Option<f64>)>>,
 }
 
@@ -139,6 +140,7 @@ pub fn plan(
             .map(|name| Some(sources.add("--variant", name.as_ref()?.as_str())))
             .collect(),
         measure: measured_metrics(&scenario),
+        extra_columns: scenario.sweep.extra_columns.clone(),
         theory: Vec::new(),
     };
     plan.expand_runs(sources, &scenario, registry)?;
@@ -160,11 +162,18 @@ fn add_requested_metrics(
             scenario.sweep.measure.push(name.to_owned());
             continue;
         }
-        // A sweep records all statistics of a metric, so `p99(call_latency)` stands for `call_latency`.
-        if let Ok((_, metric)) = scenario.parse_metric(name) {
-            scenario.sweep.measure.push(metric.name.to_owned());
-            continue;
-        }
+        let title = match scenario.parse_metric(name) {
+            Ok((expr, info)) => {
+                // A sweep records the common statistics of a metric, so `p99(call_latency)` stands for `call_latency`.
+                if expr.kind.is_none() && recorded_statistics(info.kind).contains(&expr.statistic) {
+                    scenario.sweep.measure.push(expr.metric);
+                } else {
+                    scenario.sweep.extra_columns.push((expr, info.unit));
+                }
+                continue;
+            }
+            Err(message) => message,
+        };
         let span = format::SourceSpan {
             source: *id,
             start: 0,
@@ -177,7 +186,6 @@ fn add_requested_metrics(
             }
             continue;
         }
-        let title = format!("unknown metric `{name}`");
         let diagnostic = Diagnostic::error(format::Code::S130, span, title);
         unknown.push(
             diagnostic
@@ -213,6 +221,13 @@ fn measured_metrics(scenario: &Scenario) -> Vec<String> {
         .chain(expected)
         .chain(prediction)
         .chain(listed_metrics)
+        .chain(
+            scenario
+                .sweep
+                .extra_columns
+                .iter()
+                .map(|(expr, _)| expr.metric.clone()),
+        )
         .collect()
 }
 
@@ -388,6 +403,7 @@ impl Plan {
                     return Err(vec![diagnostic]);
                 }
                 scenario.measure.clone_from(&self.measure);
+                scenario.sweep.extra_columns.clone_from(&self.extra_columns);
                 self.description
                     .add_scenario(variant, &scenario, metric_columns(&scenario));
                 let cost =
@@ -432,6 +448,9 @@ impl Plan {
         // Measured metrics and theoretical predictions appear in the rows, so the hash includes them.
         for text in self.description.expect.iter().chain(&base.sweep.measure) {
             hash.write_bytes(text.as_bytes());
+        }
+        for (expr, _) in &self.extra_columns {
+            hash.write_bytes(expr.to_string().as_bytes());
         }
         for theory in &self.description.theory {
             for text in [&theory.metric, &theory.formula, &theory.source] {
@@ -499,6 +518,7 @@ impl Plan {
             .extend(fields.map(|(value, _)| value.clone()));
         scenario.trace = TraceLevel::Off;
         scenario.measure.clone_from(&self.measure);
+        scenario.sweep.extra_columns.clone_from(&self.extra_columns);
         // A variant can have its own predictions.
         let predicted = scenario.sweep.theory.iter().map(|it| it.metric.clone());
         scenario.measure.extend(predicted);

@@ -8,7 +8,7 @@ use engine::sim::{Counters, StopReason};
 use serde::de::{Deserializer, MapAccess, Visitor};
 use serde_json::value::RawValue;
 
-use super::columns::{Column, LINK_OVERHEAD, asserted_columns};
+use super::columns::{Column, LINK_OVERHEAD, expression_columns};
 use super::packed_strings::PackedStrings;
 use super::plan::PlannedRun;
 use crate::format::{AssertionClass, MetricUnit, Scenario};
@@ -186,7 +186,7 @@ impl RunRow {
                 row.push_metric(&column.name, gauge_statistic(gauge, statistic));
             }
         }
-        for (column, expr, window) in asserted_columns(scenario) {
+        for (column, expr, window) in expression_columns(scenario) {
             if row.names.iter().all(|name| name != column.name) {
                 let value = run
                     .time_series

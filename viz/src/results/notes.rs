@@ -36,7 +36,7 @@ pub(super) fn conditions(series: &Named<Vec<Case<'_>>>, metric: &str) -> Vec<Str
     );
     if !inclusion.is_empty() {
         note_runs(
-            "that reached the time limit (their counts include any heartbeats)",
+            "that reached the time limit (their counts depend on that limit)",
             "stop_reason",
             &|cell| cell == "Time",
         );

@@ -3,7 +3,7 @@
 use crate::output::console::wrap_words;
 
 /// Keywords of assertions and node sets, and terms that appear in reports.
-pub(super) const TERMS: [(&str, &str); 15] = [
+pub(super) const TERMS: [(&str, &str); 16] = [
     (
         "Marked",
         "`Crash(node: Marked(\"leader_elected\"), at: \"1s\")`: the node that most recently recorded this mark \
@@ -27,6 +27,11 @@ pub(super) const TERMS: [(&str, &str); 15] = [
         "The result of an assertion that the run could not decide: an obligation was still pending when the run \
             ended, or the property was never exercised. Extend the run (`stop: (at: ..)`) or the workload. `check` \
             prints the first inconclusive run and the command that reproduces it.",
+    ),
+    (
+        "link_overhead",
+        "A column of a sweep: the acknowledgments, retransmissions and forwarded messages that the links add, per \
+            request. It equals `(messages - sends) / requests`, so it is negative if the links combine messages.",
     ),
     (
         "chaos",

@@ -6,7 +6,7 @@ use serde_json::value::RawValue;
 
 use crate::format::{Amount, Dimension, Scenario, Statistic, Value};
 use crate::metrics::MESSAGES_PER_REQUEST;
-use crate::sweep::columns::{Column, asserted_columns};
+use crate::sweep::columns::{Column, expression_columns};
 use crate::sweep::theory::Theory;
 
 /// Sweep metadata, stored at the start of `sweep.json` and of each shard file. It depends only on the scenario file and
@@ -125,7 +125,7 @@ impl SweepDescription {
             .chain(requested)
             .map(|it| it.name.clone());
         let mut reported = Vec::new();
-        for name in names.chain(asserted_columns(base).map(|(column, ..)| column.name)) {
+        for name in names.chain(expression_columns(base).map(|(column, ..)| column.name)) {
             if !reported.contains(&name) {
                 reported.push(name);
             }
