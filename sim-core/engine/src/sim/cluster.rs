@@ -92,7 +92,7 @@ pub enum ErasedEffect {
     Mark(&'static str),
     /// Sets a gauge.
     Gauge(&'static str, u64),
-    /// Counts messages that the protocol passed to a link layer. A crash discards this like any other effect.
+    /// Counts protocol messages that a link layer did not send immediately. A crash discards this like any other effect.
     CountSends(u64),
 }
 
@@ -119,6 +119,8 @@ pub struct Transmission {
     pub body: u32,
     /// Sequence number of this send at its sender. The numbering continues across restarts.
     pub ordinal: u32,
+    /// The number of protocol messages that a link layer sends for the first time with this transmission.
+    pub link_sends: u64,
     pub digest: Digest,
 }
 

@@ -208,7 +208,6 @@ struct EffectBuffer<'a, P: Node> {
 impl<P: Node> Emit<P> for EffectBuffer<'_, P> {
     #[inline]
     fn emit(&mut self, effect: Effect<P>) {
-        self.context.flush_link_sends();
         let effect = match effect {
             Effect::Request(Transmit { to, msg }) => {
                 let digest = digest(&msg);
@@ -219,6 +218,12 @@ impl<P: Node> Emit<P> for EffectBuffer<'_, P> {
                     to,
                     body,
                     ordinal,
+                    link_sends: self
+                        .context
+                        .env
+                        .link_sends
+                        .as_mut()
+                        .map_or(0, std::mem::take),
                     digest,
                 })
             }
@@ -249,6 +254,7 @@ impl<P: Node> Emit<P> for EffectBuffer<'_, P> {
             Effect::Mark(name) => ErasedEffect::Mark(name),
             Effect::Gauge(name, value) => ErasedEffect::Gauge(name, value),
         };
+        self.context.flush_link_sends();
         self.context.effects.push(effect);
     }
 

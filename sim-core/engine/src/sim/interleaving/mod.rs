@@ -376,7 +376,9 @@ impl AnyEngine<'_> {
         cause: EventCause,
     ) -> u64 {
         let mut receivers = transmission.to.receivers(from, &self.step.env.overlay);
-        if receivers.remote_count() > limit {
+        let unsent = receivers.remote_count().saturating_sub(limit);
+        self.event_log.counters_mut().sends += transmission.link_sends.saturating_sub(unsent);
+        if unsent > 0 {
             receivers = receivers.split_front(limit);
         }
         self.send(from, &transmission, &receivers, cause);

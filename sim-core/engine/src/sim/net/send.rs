@@ -31,6 +31,7 @@ impl AnyEngine<'_> {
         cause: EventCause,
     ) {
         self.activity.set(Activity::Network);
+        self.event_log.counters_mut().sends += transmission.link_sends;
         match transmission.to {
             Group::One(to) if self.can_use_fast_path(from, to) => {
                 self.send_fast_path(from, to, transmission, cause);
@@ -118,6 +119,8 @@ impl AnyEngine<'_> {
             // If the fault is a crash, the remaining receivers get no copy.
             self.begin_faults_after_sends(from, cause.event);
             if !self.processes.is_up(from) || receivers.indices().is_empty() {
+                self.event_log.counters_mut().sends -=
+                    transmission.link_sends.min(receivers.remote_count());
                 return self.cluster.free(ValueRef::Message(transmission.body));
             }
         }
@@ -136,6 +139,7 @@ impl AnyEngine<'_> {
             ordinal,
             ref digest,
             body,
+            ..
         } = *transmission;
         let indices = receivers.indices();
         let (to_others, copies) = (receivers.remote_count(), indices.end - indices.start);
