@@ -210,6 +210,42 @@ fn cost_excludes_the_sends_that_a_crash_prevents() {
     }
 }
 
+/// Stubborn links send one frame to the whole group.
+#[test]
+fn cost_excludes_the_copies_that_a_crash_prevents() {
+    let scenario =
+        multicast("links: Weaker(Stubborn), faults: [Crash(node: 0, when: AfterSends(2))]");
+    let printed = sweep(
+        temp_dir().path(),
+        &scenario,
+        &["--set", "protocol=BestEffortMulticast"],
+    );
+    assert_eq!(table_row(&printed, &["6"])[2..5], ["2", "5", "0"]);
+}
+
+#[test]
+fn one_variant_suffices_for_a_message_kind() {
+    let directory = temp_dir();
+    let options = ["--all-variants", "--measure", "messages(Echo)"];
+    let printed = sweep(
+        directory.path(),
+        &multicast(r#"variants: {"b": (protocol: Bracha)}"#),
+        &options,
+    );
+    assert!(
+        table_row(&printed, &["-"]).ends_with(&["0", "1/1"]),
+        "{printed}"
+    );
+    assert!(
+        table_row(&printed, &["b"]).ends_with(&["30", "1/1"]),
+        "{printed}"
+    );
+    run_successfully(
+        directory.path(),
+        &[&["run", "s.ron"][..], &options].concat(),
+    );
+}
+
 #[test]
 fn message_kinds_and_any_percentile_can_be_measured() {
     let directory = temp_dir();

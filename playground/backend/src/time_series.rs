@@ -26,7 +26,10 @@ pub fn parse_metrics(
     scenario: &Scenario,
     requested: &[String],
 ) -> Result<Vec<(MetricExpr, MetricInfo)>, String> {
-    let expression = |text: &String| scenario.parse_metric(text);
+    let expression = |text: &String| {
+        let (expr, info) = scenario.parse_metric(text)?;
+        scenario.check_message_kind(&expr).map(|()| (expr, info))
+    };
     requested.iter().map(expression).collect()
 }
 

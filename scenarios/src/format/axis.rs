@@ -254,6 +254,10 @@ impl AxisParser<'_> {
                 return None;
             }
             number = step.next(number);
+            // Products with many digits accumulate rounding errors, which must not exclude the bound.
+            if matches!(step, Step::Multiply(_)) && (number / last - 1.0).abs() < 1e-14 {
+                number = last;
+            }
         }
         Some(())
     }

@@ -309,18 +309,25 @@ impl Scenario {
         let labeled = labeled(&text).or_else(|| labeled(split_label(&text).1?));
         let mut metrics = self.protocol.entry.metrics.clone();
         metrics.extend(labeled.transpose().map_err(|error| error.to_message())?);
-        let (expr, info) =
-            MetricExpr::parse(&text, &available_metrics(metrics).collect::<Vec<_>>())?;
+        MetricExpr::parse(&text, &available_metrics(metrics).collect::<Vec<_>>())
+    }
+
+    /// Checks the message kind in an expression such as `messages(Ack)`.
+    ///
+    /// # Errors
+    /// Returns an error message if neither the protocol nor its links can send that kind.
+    pub fn check_message_kind(&self, expr: &MetricExpr) -> Result<(), String> {
         if let Some(kind) = &expr.kind
             && let Some(kinds) = self.protocol.entry.message_kinds()
             && !kinds.contains(&kind.as_str())
         {
             let (kind, kinds) = (sanitize_input(kind), join_names(kinds.iter().copied()));
+            let protocol = self.protocol.entry.info.name;
             return Err(format!(
-                "`{kind}` is not a message kind; the protocol and its links send: {kinds}"
+                "`{kind}` is not a message kind; {protocol} and its links send: {kinds}"
             ));
         }
-        Ok((expr, info))
+        Ok(())
     }
 
     /// Returns whether an enabled assertion or the `measure` list uses the metric `name`.

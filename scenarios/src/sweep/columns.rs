@@ -78,22 +78,18 @@ impl Column {
     }
 }
 
-/// Returns the statistics that a row has for each measured metric of this kind.
-pub(super) fn recorded_statistics(kind: MetricKind) -> Vec<Option<Statistic>> {
-    match kind {
-        MetricKind::Scalar => vec![None],
-        MetricKind::Distribution => DISTRIBUTION_STATISTICS.map(Some).to_vec(),
-        MetricKind::Gauge => GAUGE_STATISTICS.map(|(_, it)| Some(it)).to_vec(),
-    }
-}
-
 /// Returns every column that the rows of a scenario can have. A distribution or gauge is in the rows only if it is
 /// measured.
 pub(super) fn metric_columns(scenario: &Scenario) -> Vec<Column> {
     let mut columns = vec![Column::of_metric(LINK_OVERHEAD, None, MetricUnit::Number)];
     for info in available_metrics(scenario.port_metrics()) {
+        let statistics = match info.kind {
+            MetricKind::Scalar => vec![None],
+            MetricKind::Distribution => DISTRIBUTION_STATISTICS.map(Some).to_vec(),
+            MetricKind::Gauge => GAUGE_STATISTICS.map(|(_, it)| Some(it)).to_vec(),
+        };
         let column = |statistic| Column::of_metric(info.name, statistic, info.unit);
-        columns.extend(recorded_statistics(info.kind).into_iter().map(column));
+        columns.extend(statistics.into_iter().map(column));
     }
     columns.extend(expression_columns(scenario).map(|(column, ..)| column));
     columns

@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use engine::trace::MODEL_VERSION;
 use kernel::canonical::StableHasher;
 
-use super::columns::{metric_columns, recorded_statistics};
+use super::columns::metric_columns;
 use super::theory;
 use crate::format::{
     self, Diagnostic, MetricExpr, MetricUnit, Overrides, ReadResult, RegistryEntry, Scenario,
@@ -101,7 +101,7 @@ pub fn plan(
     let Some(mut scenario) = scenario else {
         return Err(diagnostics);
     };
-    add_requested_metrics(sources, overrides, &mut scenario)?;
+    let expressions = add_requested_metrics(sources, overrides, &mut scenario)?;
     // A parameter with an explicit override is not swept.
     let set = |axis: &format::SweepAxis| {
         let names = overrides.params.iter().map(|id| sources.text(*id));
@@ -143,41 +143,42 @@ pub fn plan(
         extra_columns: scenario.sweep.extra_columns.clone(),
         theory: Vec::new(),
     };
-    plan.expand_runs(sources, &scenario, registry)?;
+    plan.expand_runs(sources, &scenario, &expressions, registry)?;
     Ok(plan)
 }
 
-/// Adds the metrics requested in `overrides` to those listed in the file.
+/// Adds the metrics requested in `overrides` to those listed in the file. Returns the expressions that need their own
+/// column, with their locations.
 fn add_requested_metrics(
     sources: &Sources,
     overrides: &Overrides,
     scenario: &mut Scenario,
-) -> Result<(), Vec<Diagnostic>> {
+) -> Result<Vec<(MetricExpr, format::SourceSpan)>, Vec<Diagnostic>> {
     let known = metrics::available_metrics(scenario.protocol.entry.metrics.clone());
     let known: Vec<&str> = known.map(|info| info.name).collect();
-    let mut unknown = Vec::new();
+    let (mut expressions, mut unknown) = (Vec::new(), Vec::new());
     for id in &overrides.measures {
         let name = sources.text(*id);
         if known.contains(&name) {
             scenario.sweep.measure.push(name.to_owned());
             continue;
         }
+        let span = format::SourceSpan {
+            source: *id,
+            start: 0,
+            end: name.len(),
+        };
         let title = match scenario.parse_metric(name) {
             Ok((expr, info)) => {
-                // A sweep records the common statistics of a metric, so `p99(call_latency)` stands for `call_latency`.
-                if expr.kind.is_none() && recorded_statistics(info.kind).contains(&expr.statistic) {
+                if metrics::canonical_name(name) == expr.metric {
                     scenario.sweep.measure.push(expr.metric);
                 } else {
+                    expressions.push((expr.clone(), span));
                     scenario.sweep.extra_columns.push((expr, info.unit));
                 }
                 continue;
             }
             Err(message) => message,
-        };
-        let span = format::SourceSpan {
-            source: *id,
-            start: 0,
-            end: name.len(),
         };
         if let Some(labeled) = metrics::labeled_metric(&scenario.protocol, name) {
             match labeled {
@@ -194,7 +195,7 @@ fn add_requested_metrics(
         );
     }
     if unknown.is_empty() {
-        Ok(())
+        Ok(expressions)
     } else {
         Err(unknown)
     }
@@ -366,8 +367,11 @@ impl Plan {
         &mut self,
         sources: &Sources,
         base: &Scenario,
+        expressions: &[(MetricExpr, format::SourceSpan)],
         registry: &[RegistryEntry],
     ) -> Result<(), Vec<Diagnostic>> {
+        // Variants can have different protocols, and only one of them needs to send a requested message kind.
+        let mut kind_checks = vec![Ok(()); expressions.len()];
         let mut hash = StableHasher::default();
         let mut inputs = vec![StableHasher::default(); self.points.len()];
         for (point, values) in self.points.iter().enumerate() {
@@ -401,6 +405,11 @@ impl Plan {
                         .label("varied here")
                         .help("set it with `-p` to override the axis", Vec::new());
                     return Err(vec![diagnostic]);
+                }
+                for (check, (expr, _)) in kind_checks.iter_mut().zip(expressions) {
+                    if (point, variant) == (0, 0) || check.is_err() {
+                        *check = scenario.check_message_kind(expr);
+                    }
                 }
                 scenario.measure.clone_from(&self.measure);
                 scenario.sweep.extra_columns.clone_from(&self.extra_columns);
@@ -443,6 +452,11 @@ impl Plan {
             let help = format!("use the parameter in a field, as in `nodes: \"{name}\"`");
             let diagnostic = Diagnostic::error(format::Code::S140, axis.span, title);
             return Err(vec![diagnostic.label("varied here").help(help, Vec::new())]);
+        }
+        for (check, (_, span)) in kind_checks.into_iter().zip(expressions) {
+            check.map_err(|title| {
+                vec![Diagnostic::error(format::Code::S130, *span, title).label("unknown")]
+            })?;
         }
         self.description.select_reported(base);
         // Measured metrics and theoretical predictions appear in the rows, so the hash includes them.

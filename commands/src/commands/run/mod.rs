@@ -5,7 +5,6 @@ mod seeds;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use playground::time_series::parse_metrics;
 use scenarios::registry::Registry;
 
 use crate::args::OverrideArgs;
@@ -82,10 +81,17 @@ pub fn run(out: Console, registry: &Registry, args: &RunArgs) -> Result<Exit, Er
         out.note(format_args!("note: {message}"));
         return Ok(Exit::Success);
     }
-    for planned_run in &mut planned {
-        let metrics = parse_metrics(&planned_run.scenario, &args.measure).map_err(Error::usage)?;
-        let names = metrics.into_iter().map(|(expression, _)| expression.metric);
-        planned_run.scenario.measure.extend(names);
+    for text in &args.measure {
+        let mut checks = Vec::new();
+        for scenario in planned.iter_mut().map(|it| &mut it.scenario) {
+            let (expr, _) = scenario.parse_metric(text).map_err(Error::usage)?;
+            checks.push(scenario.check_message_kind(&expr));
+            scenario.measure.push(expr.metric);
+        }
+        // Variants can have different protocols, and only one of them needs to send the message kind.
+        if let Some(Err(message)) = checks.into_iter().reduce(Result::or) {
+            return Err(Error::usage(message));
+        }
     }
     let runner = RunnerArgs {
         printed_metrics: args.measure.clone(),

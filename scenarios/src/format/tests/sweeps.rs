@@ -59,6 +59,14 @@ fn axis_accepts_lists_progressions_and_spaced_values() {
 }
 
 #[test]
+fn geometric_progression_includes_a_bound_with_many_digits() {
+    assert_eq!(
+        values("[708, 743.4, 780.57..=996.227099240625]")[7..],
+        ["996.227099240625"]
+    );
+}
+
+#[test]
 fn string_parameter_is_not_parsed_as_range() {
     let text = scenario_with(
         "params: { \"rack\": \"1-2\" }, sweep: (vary: { \"rack\": [\"1-2\", \"1-3\", \"b\"] }),",
