@@ -365,7 +365,7 @@ pub fn describe_fit(
     let form = ComplexityRanking::fit(points).and_then(|forms| forms.describe_if_unique(param));
     let fits: Vec<String> = power.into_iter().chain(form).collect();
     Some(match fits.as_slice() {
-        [] if points.iter().filter(|(x, y)| *x > 0.0 && *y > 0.0).count() < 3 => {
+        [] if power_law.points < 3 => {
             format!("{series}{metric}: too few points for a fit")
         }
         [] => format!("{series}{metric}: no power law in {param} or common growth function fits"),

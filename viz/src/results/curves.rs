@@ -39,8 +39,7 @@ pub(super) fn add_fit(series: &mut Series, x: &str, unit: &Unit) -> Option<Strin
         ComplexityRanking::fit(&points).map(|forms| format!("; form: {}", forms.describe(x)));
     let form = form.unwrap_or_default();
     if !power_law.is_good_fit() {
-        // A power law is fitted only to positive values.
-        let count = points.iter().filter(|(x, y)| *x > 0.0 && *y > 0.0).count();
+        let count = power_law.points;
         return Some(match count {
             0..=2 => format!("{name_prefix}{count} points are too few for a fit."),
             _ => format!(
