@@ -30,7 +30,7 @@ pub(super) const TERMS: [(&str, &str); 16] = [
     ),
     (
         "link_overhead",
-        "A column of a sweep: the acknowledgments, retransmissions and forwarded messages that the links add, per \
+        "The acknowledgments, retransmissions and forwarded messages that the links add, per \
             request. It equals `(messages - sends) / requests`, so it is negative if the links combine messages.",
     ),
     (
@@ -89,6 +89,7 @@ pub(super) fn explain_term(query: &str) -> Option<String> {
     let text = wrap_words(text.split_whitespace(), 96).replace('\n', "\n  ");
     let of = match *name {
         "inconclusive" => "a result in reports",
+        "link_overhead" => "a column of a sweep",
         "chaos" => "a flag of `check`",
         "Marked" | "First" | "Random" => "a set of nodes",
         _ => "a keyword of assertions",
