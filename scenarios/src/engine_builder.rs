@@ -60,6 +60,8 @@ pub struct ScheduledJob {
     pub numbered: bool,
     /// The index of the repetition that a single request stands for.
     pub repetition: u64,
+    /// The replacement for the payload of the request, which makes it unique.
+    pub payload: Option<kernel::text::Text>,
 }
 
 /// The properties and metrics requested at a protocol's port.
@@ -198,9 +200,6 @@ pub(crate) fn assemble_engine<'s, R: RunnableSpec>(
     if experiment.may_duplicate {
         spec.expect_duplicates();
     }
-    if let Some(at) = experiment.setup.limits.drain_from {
-        spec.drain_from(at);
-    }
     let behaviors = std::mem::take(&mut experiment.behaviors);
     let layers = move |node: NodeId| {
         let node_behaviors = behaviors.get(&node).cloned().unwrap_or_default();
@@ -227,11 +226,15 @@ fn build_simulation<'s, N: Node<Offers: PortSpec>>(
         Some(instance) => Sim::real_time(setup, instance, program),
     };
     sim.use_port_spec();
-    for ScheduledJob { job, numbered, repetition } in jobs {
+    for ScheduledJob { job, numbered, repetition, payload } in jobs {
+        let mut request = requests[job.request].clone();
+        if let (Some(written), Some(unique)) = (N::Offers::payload(&mut request), payload) {
+            *written = unique;
+        }
         sim.add_job(Job {
             request: match repetition {
-                0 => requests[job.request].clone(),
-                n => N::Offers::nth_request(&requests[job.request], n),
+                0 => request,
+                n => N::Offers::nth_request(&request, n),
             },
             nth_request: if numbered {
                 N::Offers::nth_request
@@ -392,8 +395,10 @@ impl<P: Port> Property<P> for HistoryRecorder {
             Observation::Omitted(node) => EncodedObservation::Omitted(*node),
             Observation::Disrupted(until) => EncodedObservation::Disrupted(*until),
             Observation::Healed => EncodedObservation::Healed,
-            // The recorder applies to all nodes, so none is excluded.
-            Observation::Excluded(_) => return Ok(()),
+            // The recorder applies to all nodes, and measures nothing.
+            Observation::Excluded(_)
+            | Observation::WindowStart(_)
+            | Observation::RestartScheduled(_) => return Ok(()),
         };
         self.0.borrow_mut().push(RecordedObservation { moment, observation });
         Ok(())

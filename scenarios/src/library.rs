@@ -34,14 +34,15 @@ impl LibraryFile {
 
     /// Returns the first sentence of the scenario's description.
     #[must_use]
-    pub fn summary(&self) -> &'static str {
-        let rest = self.text.split("\n    about: \"").nth(1);
-        let description = rest.and_then(|rest| rest.split("\",\n").next());
-        let description = description.and_then(|description| description.split("\",\r\n").next());
-        let description = description.unwrap_or_default();
+    pub fn summary(&self) -> String {
+        #[derive(Default, serde::Deserialize)]
+        struct Scenario {
+            about: String,
+        }
+        let Scenario { about: description } = ron::from_str(self.text).unwrap_or_default();
         let mut prefixes = description.match_indices(". ").map(|(end, _)| &description[..end]);
-        let first = prefixes.find(|it| !it.ends_with(" et al")).unwrap_or(description);
-        first.trim_end_matches('.')
+        let first = prefixes.find(|it| !it.ends_with(" et al")).unwrap_or(&description);
+        first.trim_end_matches('.').to_owned()
     }
 }
 

@@ -88,8 +88,11 @@ pub fn limits(scenario: &Scenario, run: &Run) -> Vec<&'static str> {
         .filter_map(|name| {
             Some(COMMON.iter().chain(entry.marks).find(|it| it.name == *name)?.description)
         })
+        .chain(scenario.workload.iter().any(|it| it.repeats_payload).then_some(EQUAL_PAYLOADS))
         .collect()
 }
+
+const EQUAL_PAYLOADS: &str = "with `numbered: false`, checkers can only count equal payloads, so a duplicate can hide a loss";
 
 const fn mark(name: &'static str, description: &'static str) -> MarkInfo {
     MarkInfo { name, description }

@@ -5,11 +5,12 @@ mod labels;
 mod value;
 
 use std::collections::BTreeMap;
-use std::mem::discriminant;
+use std::ops::Range;
 
 use engine::sim::{Counters, GaugeStats, MarkCount, MetricsSnapshot, SimOutcome};
 use kernel::histogram::Histogram;
 use kernel::id::NodeId;
+use kernel::property::Totals;
 use kernel::property::{self, CheckResult, MeasuredValue, Measurement, Metric, Moment, Windowing};
 use kernel::time::{SimDuration, SimTime};
 
@@ -130,21 +131,8 @@ pub(crate) fn gauge_statistic(gauge: &GaugeStats, statistic: Statistic) -> Optio
 
 /// Subtracts `earlier` from `quantity`, so that `quantity` covers only what was measured after `earlier`.
 fn subtract(quantity: &mut MeasuredValue, earlier: &MeasuredValue) {
-    if let (
-        MeasuredValue::RatioOverCorrect { cumulative: now, .. },
-        MeasuredValue::RatioOverCorrect { cumulative: then, .. },
-    ) = (&*quantity, earlier)
-    {
-        let denominator = now.1.saturating_sub(then.1);
-        // An operation can enter the denominator in the earlier window and the numerator in this one. Cap the
-        // numerator so that the ratio does not exceed 1.
-        let numerator = now.0.saturating_sub(then.0).min(denominator);
-        *quantity = MeasuredValue::Ratio { numerator, denominator };
-        return;
-    }
     match (quantity, earlier) {
-        (MeasuredValue::Count(count), MeasuredValue::Count(before))
-        | (MeasuredValue::Failed(count), MeasuredValue::Failed(before)) => {
+        (MeasuredValue::Count(count), MeasuredValue::Count(before)) => {
             *count = count.saturating_sub(*before)
         }
         (MeasuredValue::CountPerPair(pairs), MeasuredValue::CountPerPair(before)) => {
@@ -153,8 +141,7 @@ fn subtract(quantity: &mut MeasuredValue, earlier: &MeasuredValue) {
             }
             pairs.retain(|_, count| *count > 0);
         }
-        (MeasuredValue::Durations(histogram), MeasuredValue::Durations(before))
-        | (MeasuredValue::Abandoned(histogram), MeasuredValue::Abandoned(before)) => {
+        (MeasuredValue::Durations(histogram), MeasuredValue::Durations(before)) => {
             *histogram = histogram.since(before)
         }
         (
@@ -168,15 +155,29 @@ fn subtract(quantity: &mut MeasuredValue, earlier: &MeasuredValue) {
     }
 }
 
-/// Orders measurements so that a lookup by name finds a metric's value before its pending operations.
-fn pending_last(mut measurements: Vec<Measurement>) -> Vec<Measurement> {
-    measurements.sort_by_key(|it| {
-        matches!(
-            it.value,
-            MeasuredValue::Pending(_) | MeasuredValue::Abandoned(_) | MeasuredValue::Failed(_)
-        )
-    });
-    measurements
+/// The [`Totals`] of each metric that has a table of operations, with the start of each window.
+pub(crate) type Tables = Vec<(&'static str, Vec<(SimTime, Totals)>)>;
+
+/// Separates the values of the metrics from their tables of operations.
+pub(crate) fn split_tables(
+    measurements: impl IntoIterator<Item = Measurement>,
+) -> (Vec<Measurement>, Tables) {
+    let (mut values, mut tables) = (Vec::new(), Vec::new());
+    for measurement in measurements {
+        match measurement.value {
+            MeasuredValue::Windows(windows) => tables.push((measurement.name, windows)),
+            _ => values.push(measurement),
+        }
+    }
+    (values, tables)
+}
+
+/// Returns the measurements of all observers at the end of a run.
+pub(crate) fn final_measurements(outcome: &SimOutcome) -> impl Iterator<Item = Measurement> {
+    outcome.verdicts.iter().flat_map(|verdict| match &verdict.result {
+        CheckResult::Measured(measurements) => measurements.clone(),
+        _ => Vec::new(),
+    })
 }
 
 /// The metrics of one run.
@@ -199,6 +200,8 @@ pub struct Metrics {
     pub port_metrics: Vec<Metric>,
     /// The requested measurements from the port.
     pub measurements: Vec<Measurement>,
+    /// The operations behind the ratios and latencies. Empty in charts over time, which go by the ends of the operations.
+    pub operations: Vec<(&'static str, Totals)>,
     /// The gauges that nodes reported, if any gauge was requested.
     pub gauges: Vec<(&'static str, GaugeStats)>,
     /// The emitted marks, by name. In a time window, only `count` is limited to the window.
@@ -214,14 +217,11 @@ impl Metrics {
         steps: Option<u32>,
         port_metrics: Vec<Metric>,
     ) -> Metrics {
-        let measured = outcome.verdicts.iter().filter_map(|verdict| match &verdict.result {
-            CheckResult::Measured(measures) => Some(measures.clone()),
-            _ => None,
-        });
         Metrics {
             nodes,
             port_metrics,
-            measurements: pending_last(measured.flatten().collect()),
+            measurements: split_tables(final_measurements(outcome)).0,
+            operations: Vec::new(),
             counters: outcome.counters.clone(),
             steps,
             events: outcome.events,
@@ -246,7 +246,8 @@ impl Metrics {
             in_flight: snapshot.in_flight,
             nodes,
             port_metrics,
-            measurements: pending_last(snapshot.measurements),
+            measurements: split_tables(snapshot.measurements).0,
+            operations: Vec::new(),
             gauges: snapshot.gauges,
             marks: snapshot.marks,
         }
@@ -260,19 +261,38 @@ impl Metrics {
         }
         self.events -= earlier.events;
         self.virtual_time_ns -= earlier.virtual_time_ns;
-        let is_delta = |name: &str| {
-            let mut port_metrics = self.port_metrics.iter();
-            port_metrics.any(|metric| metric.name == name && metric.windowing == Windowing::Delta)
-        };
         for measure in &mut self.measurements {
-            let mut before = earlier.measurements.iter();
-            let before = before.find(|before| {
-                before.name == measure.name
-                    && discriminant(&before.value) == discriminant(&measure.value)
-            });
-            if let Some(before) = before.filter(|_| is_delta(measure.name)) {
+            let metric = self.port_metrics.iter().find(|it| it.name == measure.name);
+            let before = earlier.measurements.iter().find(|it| it.name == measure.name);
+            if let Some((metric, before)) =
+                metric.zip(before).filter(|it| it.0.windowing == Windowing::Delta)
+            {
                 subtract(&mut measure.value, &before.value);
+                // A delivery can be expected in one interval and happen in the next.
+                if let MeasuredValue::Ratio { numerator, denominator } = &mut measure.value
+                    && matches!(metric.unit, MetricUnit::Fraction)
+                {
+                    *numerator = (*numerator).min(*denominator);
+                }
             }
+        }
+        self
+    }
+
+    /// Replaces each ratio and latency with that of the operations that started within `starts`.
+    pub(crate) fn with_operations(mut self, tables: &Tables, starts: Range<SimTime>) -> Metrics {
+        for (name, windows) in tables {
+            let totals =
+                Totals::sum(windows.iter().filter(|it| starts.contains(&it.0)).map(|it| &it.1));
+            let (numerator, denominator) = totals.current_ratio();
+            match self.measurements.iter_mut().find(|it| it.name == *name).map(|it| &mut it.value) {
+                Some(MeasuredValue::Durations(durations)) => {
+                    durations.clone_from(&totals.durations)
+                }
+                Some(ratio) => *ratio = MeasuredValue::Ratio { numerator, denominator },
+                None => self.measurements.extend(Measurement::ratio(name, numerator, denominator)),
+            }
+            self.operations.push((name, totals));
         }
         self
     }
@@ -283,14 +303,10 @@ impl Metrics {
         match &measurement.value {
             MeasuredValue::Count(count) => Some((*count).into()),
             MeasuredValue::CountPerPair(pairs) => Some(pairs.values().sum::<u64>().into()),
-            MeasuredValue::Ratio { numerator, denominator }
-            | MeasuredValue::RatioOverCorrect { numerator, denominator, .. } => {
+            MeasuredValue::Ratio { numerator, denominator } => {
                 MetricValue::ratio(*numerator, *denominator)
             }
-            MeasuredValue::Durations(_)
-            | MeasuredValue::Pending(_)
-            | MeasuredValue::Abandoned(_)
-            | MeasuredValue::Failed(_) => None,
+            MeasuredValue::Durations(_) | MeasuredValue::Windows(_) => None,
         }
     }
 
@@ -365,71 +381,50 @@ impl Metrics {
         })
     }
 
-    /// Returns whether a ratio counts the unfinished operations as failures, as `delivery_ratio` does.
-    pub(crate) fn counts_unfinished(&self, metric: &str) -> bool {
-        self.measurements.iter().any(|it| {
-            it.name == metric && matches!(it.value, MeasuredValue::RatioOverCorrect { .. })
-        })
-    }
-
     /// Returns whether a metric is a current level, which can fall as well as rise.
     pub(crate) fn is_level(&self, metric: &str) -> bool {
         self.port_metrics.iter().any(|it| it.name == metric && it.windowing == Windowing::LastValue)
     }
 
-    /// Returns the number of operations that a metric omits because they failed.
-    pub(crate) fn failed_operations(&self, metric: &str) -> u64 {
-        let counts = self.measurements.iter().map(|it| match it.value {
-            MeasuredValue::Failed(count) if it.name == metric => count,
-            _ => 0,
-        });
-        counts.sum()
+    /// Returns the operations behind a ratio or latency.
+    pub(crate) fn totals(&self, metric: &str) -> Option<&Totals> {
+        self.operations.iter().find(|it| it.0 == metric).map(|it| &it.1)
     }
 
     /// Returns the number of failed or unfinished operations that the value of an expression leaves out.
     pub fn omitted_operations(&self, expr: &MetricExpr) -> u64 {
-        let unfinished = self.pending_range(expr).map_or(0, |(count, _)| count);
-        unfinished + self.failed_operations(&expr.metric)
+        let totals = self.totals(&expr.metric).filter(|it| it.provisional.is_none());
+        totals.map_or(0, |it| it.failed + it.open + it.abandoned.count())
     }
 
-    /// Returns the number of unfinished operations that could change a value, and the values that result if all of them
-    /// have the lowest and the highest possible outcome. Returns `None` if there are no such operations.
-    pub(crate) fn pending_range(&self, expr: &MetricExpr) -> Option<(u64, [MetricValue; 2])> {
-        let mut values =
-            self.measurements.iter().filter(|it| it.name == expr.metric).map(|it| &it.value);
-        let (value, empty) = (values.next()?, Histogram::new());
-        let (mut ages, mut abandoned) = (&empty, &empty);
-        for other in values {
-            match other {
-                MeasuredValue::Pending(it) => ages = it,
-                MeasuredValue::Abandoned(it) => abandoned = it,
-                _ => (),
-            }
-        }
-        let count = Some(ages.count() + abandoned.count()).filter(|it| *it > 0)?;
-        let range = match *value {
-            MeasuredValue::Durations(ref finished) => {
-                let mut endless = Histogram::new();
-                let never = Moment { at: SimTime::from_nanos(u64::MAX), event: 0 };
-                (0..ages.count()).for_each(|_| endless.add(SimTime::ZERO, never));
-                let with = |added: &Histogram| {
-                    histogram_statistic(&finished.merged(added), expr.statistic?)
-                };
-                // A client that has crashed no longer waits, so its operations do not get any older.
-                let highest = with(&endless).max(with(&endless.merged(abandoned)));
-                [with(ages)?, highest?].map(|it| it.as_nanos().into())
-            }
-            MeasuredValue::Ratio { numerator, denominator } => {
-                let is_fraction = self
-                    .port_metrics
-                    .iter()
-                    .any(|it| it.name == expr.metric && it.unit == MetricUnit::Fraction);
-                [numerator, if is_fraction { numerator + count } else { u64::MAX }]
-                    .map(|it| MetricValue::Ratio(it, denominator + count))
-            }
-            _ => return None,
+    /// Returns the number of unfinished operations, and the lowest and the highest value that their outcomes can give an
+    /// expression. Any of them may also fail and leave no sample. Returns `None` if there are no such operations.
+    pub(crate) fn unfinished_range(&self, expr: &MetricExpr) -> Option<(u64, [f64; 2])> {
+        let totals = self.totals(&expr.metric)?;
+        let count = Some(totals.open + totals.abandoned.count()).filter(|it| *it > 0)?;
+        let Some(statistic) = expr.statistic else {
+            let (numerator, denominator) = totals.ratio;
+            let is_fraction = self
+                .port_metrics
+                .iter()
+                .any(|it| it.name == expr.metric && it.unit == MetricUnit::Fraction);
+            let [low, high] = [0, count]
+                .map(|it| MetricValue::Ratio(numerator + it, denominator + count).to_f64());
+            return Some((count, [low, if is_fraction { high } else { f64::MAX }]));
         };
-        Some((count, range))
+        let with_open = |duration| {
+            let mut open = Histogram::new();
+            let end = Moment { at: SimTime::ZERO.after(duration), event: 0 };
+            (0..totals.open).for_each(|_| open.add(SimTime::ZERO, end));
+            totals.durations.merged(&open)
+        };
+        let [shortest, longest] =
+            [totals.min_open.unwrap_or_default(), SimDuration::MAX].map(with_open);
+        // A client that has crashed no longer waits, so its operations do not get any older.
+        let outcomes = [&totals.durations, &shortest, &longest, &longest.merged(&totals.abandoned)];
+        let values = outcomes.map(|it| histogram_statistic(it, statistic));
+        let values = values.iter().flatten().map(|it| MetricValue::from(it.as_nanos()).to_f64());
+        Some((count, [values.clone().fold(f64::MAX, f64::min), values.fold(0.0, f64::max)]))
     }
 
     /// Returns the value of the metric that an assertion refers to.

@@ -90,7 +90,7 @@ fn run_depends_on_the_seed_but_not_on_tracing() {
     let scenario = parse::<Interposed>(&format!("{FIELDS}, trace: Off")).unwrap();
     let traced = simulate::<Interposed>(FIELDS);
     assert_eq!(run(&scenario, RunOptions::default()).fingerprint, traced.fingerprint);
-    assert_eq!(playback(&scenario).unwrap().fingerprint, traced.fingerprint);
+    assert_eq!(playback(&scenario, None).unwrap().fingerprint, traced.fingerprint);
     let reseeded = simulate::<Interposed>(&format!("{FIELDS}, seed: 1"));
     assert_ne!(lines(&reseeded, "send"), lines(&traced, "send"));
     assert_eq!(lines(&traced, "30.000 n0 deliver"), [r#"30.000 n0 deliver Decide "30ms""#]);

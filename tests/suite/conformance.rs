@@ -285,7 +285,7 @@ fn budgets_stop_nonterminating_run() {
         stop_when_quiescent: true,
         max_events: 1_000_000,
         max_memory: 1 << 30,
-        drain_from: None,
+        horizon: SimDuration::ZERO,
     };
     assert_eq!(run(all), (StopReason::Time, run(all).1, 9_000_000));
     let (stop_reason, events, _) = run(Limits { max_events: 500, ..all });

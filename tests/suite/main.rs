@@ -43,6 +43,7 @@ mod metamorphic;
 mod network_model;
 mod obligations;
 mod payload;
+mod payloads;
 mod playback;
 mod public_api;
 mod published;

@@ -19,9 +19,8 @@ fn example_playback() -> Playback {
     let file = sources.add("playback.ron", text);
     let parsed = read(&sources, file, &Overrides::default(), builtin_registry().entries());
     let scenario = parsed.scenario.expect("the scenario should be valid");
-    let playback = playback(&scenario)
-        .expect("the run should be short enough for playback")
-        .with_states(&scenario);
+    let playback =
+        playback(&scenario, Some(0)).expect("the run should be short enough for playback");
     let run = run(&scenario, RunOptions::default());
     assert_eq!(playback.fingerprint, run.fingerprint);
     playback
@@ -68,7 +67,8 @@ fn states_are_captured_after_each_event() {
 fn summaries_agree_with_the_elections_in_the_trace() {
     let text = r#"(name: "a", nodes: 3, protocol: Raft, stop: (at: "2s", when: Never),
         faults: [Isolate(node: Marked("leader_elected"), at: "600ms", for: "1s")])"#;
-    let Playback { trace, summaries, .. } = playback(&parse(builtin_registry(), text)).unwrap();
+    let Playback { trace, summaries, .. } =
+        playback(&parse(builtin_registry(), text), None).unwrap();
     let elections = trace.events.iter().filter(|it| matches!(it.kind, TraceEventKind::Mark(name) if trace.string(name) == "leader_elected"));
     let elections: Vec<_> = elections.map(|it| (it.at, it.node)).collect();
     let leaders = summaries.iter().filter(|it| it.2.phase == "leader");
@@ -82,7 +82,7 @@ fn summaries_agree_with_the_elections_in_the_trace() {
 fn excerpt_is_a_part_of_the_full_trace() {
     let text = r#"(name: "a", nodes: 3, protocol: Raft, faults: [Crash(node: 0, at: "100ms", for: "1800ms")], stop: (at: "2s", when: Never))"#;
     let scenario = parse(builtin_registry(), text);
-    let full = playback(&scenario).unwrap().trace;
+    let full = playback(&scenario, None).unwrap().trace;
     let center = kernel::time::SimTime::from_nanos(1_000_000_000);
     let part = scenarios::run::excerpt(&scenario, center, 20).trace;
     let middle = full.events.partition_point(|it| it.at < center);

@@ -353,7 +353,8 @@ fn budget_makes_statistics_inconclusive() {
     for (assertion, verdict) in [
         ("max(delivery_latency) <= 5ms", Verdict::Fail),
         ("max(delivery_latency) == 5ms", Verdict::Fail),
-        ("max(delivery_latency) <= 50ms", Verdict::Inconclusive),
+        ("max(delivery_latency) <= 50ms", Verdict::Fail),
+        ("max(delivery_latency) <= 100ms", Verdict::Inconclusive),
         ("min(delivery_latency) >= 20ms", Verdict::Fail),
         ("min(delivery_latency) >= 5ms", Verdict::Inconclusive),
         ("min(delivery_latency) == 10ms", Verdict::Inconclusive),

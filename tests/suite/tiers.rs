@@ -78,8 +78,10 @@ fn each_stage_of_a_run_imports_only_earlier_ones() {
                 .lines()
                 .filter_map(|it| it.strip_prefix("use crate::run::").or(it.strip_prefix(parent)));
             for import in imports {
-                let is_allowed =
-                    STAGES[..=index].iter().chain(&["step"]).any(|it| import.starts_with(it));
+                let is_allowed = STAGES[..=index]
+                    .iter()
+                    .chain(&["step", "policy"])
+                    .any(|it| import.starts_with(it));
                 assert!(is_allowed, "{}: {import}", file.display());
             }
         }

@@ -67,7 +67,7 @@ fn trace_bytes_are_platform_independent() {
     hasher.write_bytes(&bytes);
     assert_eq!(
         (run.fingerprint, bytes.len(), hasher.finish()),
-        (0x3d67_0ce1_1c11_281b, 7_030, 0xcaa2_8dde_ce23_8795),
+        (0x3d67_0ce1_1c11_281b, 7_030, 0x63b1_516b_13f2_6db6),
     );
 }
 

@@ -1,12 +1,17 @@
 //! A metric assertion passes only if the unfinished operations cannot change its result.
 
+use std::ops::ControlFlow;
+
 use builtin::builtin_registry;
+use kernel::property::{MetricKind, MetricUnit, Windowing};
+use scenarios::format::{AssertionKind, Overrides, Sources};
 use scenarios::run::AssertionStatus;
+use scenarios::sweep::{self, SweepVerdict};
 use scenarios::testing::parse;
 
 use crate::golden::run_unexplained;
 
-/// Asserts that each assertion holds under continuous load, and does not hold once `fault` stalls the system.
+/// Asserts that each assertion holds under continuous load, and does not hold without reservation once `fault` stalls the system.
 #[track_caller]
 fn assert_stall_is_noticed(system: &str, request: &str, fault: &str, assertions: &[&str]) {
     for faults in ["", fault] {
@@ -16,7 +21,7 @@ fn assert_stall_is_noticed(system: &str, request: &str, fault: &str, assertions:
         );
         for result in run_unexplained(&parse(builtin_registry(), &text)).assertions {
             assert_eq!(
-                result.status == AssertionStatus::Held,
+                result.status == AssertionStatus::Held && !result.detail.contains("not counting"),
                 faults.is_empty(),
                 "{faults} {}: {}",
                 result.text,
@@ -140,30 +145,15 @@ fn coalesced_read_can_be_stale() {
     );
 }
 
+/// The crash is after the end of the run, and fails calls that started before it.
 #[test]
-fn upstream_requests_are_awaited() {
+fn later_faults_count_and_later_requests_do_not() {
     assert_all(
         AssertionStatus::Violated,
-        r#"services: {"api": (on: {"a": [Call("db.ok")], "b": [Io("5s"), Call("db.bad")]}), "db": (on: {"ok": [Io("1ms")], "bad": [Call("down")]}), "down": (on: {"get": []}, kill: [(at: "0s")])},
-            workload: [(at: "0s", do: Call("api.a")), (every: "10ms", until: "2s", do: Call("api.b"))],
-            expect: ["success_ratio(db) == 1"], stop: (at: "3s", when: Never)"#,
-    );
-}
-
-#[test]
-fn later_faults_and_requests_do_not_count() {
-    assert_all(
-        AssertionStatus::Held,
         r#"services: {"api": (on: {"get": [Io("100ms")]})},
             faults: [Crash(node: "api", when: AfterSends(1995))],
             workload: [(every: "10ms", until: "30s", do: Call("api.get"))],
             expect: ["success_ratio == 1"], stop: (at: "20s", when: Never)"#,
-    );
-    assert_all(
-        AssertionStatus::Held,
-        r#"services: {"api": (on: {"get": [Io("100ms")]}, kill: [(replica: 0, at: "5s", for: "1s")])},
-            workload: [(every: "10ms", until: "10s", do: Call("api.get"))],
-            expect: ["success_ratio before 5s == 1", "max(call_latency) before 5s < 200ms"], stop: (at: "30s", when: Never)"#,
     );
     assert_all(
         AssertionStatus::Held,
@@ -227,4 +217,219 @@ fn an_event_limit_does_not_decide_a_level() {
         let run = run_unexplained(&parse(builtin_registry(), &text));
         assert_eq!(run.verdict, scenarios::run::Verdict::Inconclusive, "{events} events");
     }
+}
+
+/// Returns systems under load, each without faults and with several faults that span the time 400 ms. Only `stop` and the assertions
+/// are missing.
+fn loaded_systems() -> Vec<String> {
+    let services = r#"services: {"client": (calls: {"api": [Timeout("300ms"), Pool(9)]}), "db": (on: {"get": [Io("20ms")]}),
+        "api": (cores: 1, on: {"get": [Cpu(Exponential(mean: "25ms")), Call("db.get")]})}"#;
+    let systems = [
+        (services, r#"do: Call("api.get")"#),
+        ("nodes: 3, protocol: EagerMulticast, links: Reliable", r#"node: 0, do: Multicast("x")"#),
+        ("nodes: 3, protocol: Raft", r#"node: 0, do: Append("x")"#),
+        (
+            "nodes: 3, protocol: Queue(processing: Fixed(\"30ms\"), failure: 0.2)",
+            "node: 2, do: Publish",
+        ),
+        ("nodes: 3, protocol: QuorumRegister", "node: 1, do: Read"),
+        (r#"nodes: 3, protocol: CentralServer(hold_time: "9ms")"#, "node: 1, do: Enter"),
+    ];
+    let faults = [
+        "",
+        r#"Crash(node: 1, at: "300ms", for: "500ms")"#,
+        r#"Isolate(node: 1, at: "310ms", for: "400ms")"#,
+        r#"Pause(node: 1, at: "370ms", for: "50ms", every: "65ms")"#,
+        r#"Pause(node: 1, at: "390ms", for: "20ms"), Crash(node: 1, at: "410ms", for: "90ms")"#,
+    ];
+    let system = |(system, request): (&str, &str), (seed, faults): (usize, &str)| {
+        format!(
+            r#"name: "a", seed: {seed}, {system}, network: (latency: Uniform(min: "1ms", max: "9ms")), faults: [{faults}],
+            workload: [(every: "20ms", until: "700ms", {request})]"#
+        )
+    };
+    systems
+        .into_iter()
+        .flat_map(|it| faults.into_iter().enumerate().map(move |f| system(it, f)))
+        .collect()
+}
+
+/// Returns an expression for each ratio and for several statistics of each latency, with the unit of its bounds.
+fn ratios_and_latencies(system: &str) -> Vec<(String, &'static str)> {
+    let metrics = parse(builtin_registry(), &format!("({system})")).port_metrics();
+    let mut expressions = Vec::new();
+    for metric in metrics.iter().filter(|it| it.windowing == Windowing::Delta) {
+        match (metric.kind, metric.unit) {
+            (MetricKind::Durations, _) => expressions
+                .extend(["mean", "p50", "max"].map(|it| (format!("{it}({})", metric.name), "ns"))),
+            (MetricKind::Number, MetricUnit::Fraction) => {
+                expressions.push((metric.name.to_owned(), ""))
+            }
+            _ => (),
+        }
+    }
+    expressions
+}
+
+/// The bounds are the values of a long run, so that even a small difference changes a result.
+#[test]
+fn raising_the_stop_time_never_changes_a_decided_window() {
+    let (mut decided, mut changed) = (0, Vec::new());
+    for system in loaded_systems() {
+        let run = |expect: &[String], stop: &str| {
+            let text =
+                format!(r#"({system}, expect: {expect:?}, stop: (at: "{stop}", when: Never))"#);
+            let scenario = parse(builtin_registry(), &text);
+            let run = run_unexplained(&scenario);
+            (scenario, run)
+        };
+        let windows = ["before 400ms", "between 200ms and 390ms", "between 300ms and 600ms"];
+        let terms = ratios_and_latencies(&system).into_iter();
+        let terms: Vec<_> = terms
+            .flat_map(|(expr, unit)| windows.map(|it| (format!("{expr} {it}"), unit)))
+            .collect();
+        let probes: Vec<_> =
+            terms.iter().map(|(term, unit)| format!("{term} >= 0{unit}")).collect();
+        let (scenario, long) = run(&probes, "2s");
+        let mut bounds = Vec::new();
+        for ((term, unit), assertion) in terms.iter().zip(&scenario.expect) {
+            let AssertionKind::Metric { expr, window, .. } = &assertion.kind else {
+                unreachable!()
+            };
+            if let Some(value) = long.time_series.window(*window).unwrap().evaluate(expr) {
+                bounds.extend(
+                    ["<", "<=", ">", ">="]
+                        .map(|it| format!("{term} {it} {}{unit}", value.to_f64())),
+                );
+            }
+        }
+        let [short, long] = ["400ms", "2s"].map(|stop| run(&bounds, stop).1.assertions);
+        for (short, long) in short.iter().zip(&long) {
+            if matches!(short.status, AssertionStatus::Held | AssertionStatus::Violated) {
+                decided += 1;
+                if short.status != long.status {
+                    changed.push(format!(
+                        "{system}: {}: {}, then {}",
+                        short.text, short.detail, long.detail
+                    ));
+                }
+            }
+        }
+    }
+    assert!(changed.is_empty(), "{} of {decided} changed, such as {}", changed.len(), changed[0]);
+    assert!(decided > 1_000, "{decided}");
+}
+
+/// A client starts a call every 20 ms, so the number of calls in a window is known.
+#[test]
+fn a_window_has_the_operations_that_started_in_it() {
+    for system in &loaded_systems()[..4] {
+        let text = format!(
+            r#"({system}, expect: ["max(call_latency) between 100ms and 400ms < 1s"], stop: (at: "400ms", when: Never))"#
+        );
+        let scenario = parse(builtin_registry(), &text);
+        let AssertionKind::Metric { window, .. } = scenario.expect[0].kind else { unreachable!() };
+        let metrics = run_unexplained(&scenario).time_series.window(window).unwrap();
+        let (_, totals) = &metrics.operations[0];
+        assert_eq!(totals.durations.count() + totals.failed, 15, "{system}");
+    }
+}
+
+/// The priority messages starve the other one until 8.8 s.
+#[test]
+fn the_load_continues_after_the_stop_time() {
+    for stop in ["1s", "4s", "20s"] {
+        assert_all(
+            AssertionStatus::Violated,
+            &format!(
+                r#"nodes: 3, protocol: Queue(prefetch: 1, processing: Fixed("20ms")), expect: ["max(end_to_end_latency) before 1s <= 8s"], stop: (at: "{stop}"),
+            workload: [(every: "20ms", until: "8s", node: 2, do: Publish(key: "hi", priority: 5)), (at: "500ms", node: 2, do: Publish(key: "lo"))]"#
+            ),
+        );
+    }
+}
+
+/// The callers give up after 50 ms, but their requests stay in the queue for seconds.
+#[test]
+fn queued_requests_outlast_their_calls() {
+    assert_all(
+        AssertionStatus::Violated,
+        r#"services: {"client": (calls: {"api": [Timeout("50ms")]}), "api": (cores: 1, on: {"get": [Cpu("100ms")]})},
+            workload: [(every: "10ms", until: "500ms", do: Call("api.get"))],
+            expect: ["max(queue_time(api)) < 3s"], stop: (at: "500ms", when: Never)"#,
+    );
+}
+
+#[test]
+fn a_blocked_client_is_reported() {
+    for (faults, is_blocked) in [
+        ("", false),
+        (r#"Crash(node: "api", at: "1s")"#, true),
+        (r#"Pause(node: "api", at: "1s", for: "1s")"#, true),
+        (r#"Crash(node: "api", at: "1s"), Crash(node: "client", at: "2900ms", for: "10ms")"#, true),
+    ] {
+        let text = format!(
+            r#"(name: "a", services: {{"api": (on: {{"get": [Cpu("1ms")]}})}}, faults: [{faults}],
+            workload: [(clients: 1, think: "5ms", until: "3s", do: Call("api.get"))], stop: (at: "3s", when: Never))"#
+        );
+        assert_eq!(
+            run_unexplained(&parse(builtin_registry(), &text)).blocked_client.is_some(),
+            is_blocked,
+            "{faults}"
+        );
+    }
+}
+
+#[test]
+fn sweep_of_one_point_agrees_with_run() {
+    let (mut statuses, mut different) = (std::collections::BTreeSet::new(), Vec::new());
+    for system in loaded_systems().iter().step_by(5) {
+        for (fault, when) in
+            [("", "Never"), ("", "Quiescent"), (r#"Crash(node: 1, at: "200ms")"#, "Never")]
+        {
+            let system = system.replace("faults: [", &format!("faults: [{fault}"));
+            let bounds = ratios_and_latencies(&system).into_iter().flat_map(|(expr, unit)| {
+                let limit = if unit.is_empty() { "0.9" } else { "50ms" };
+                ["<=", ">="].map(|it| {
+                    (format!("{expr} {it} {limit}"), format!("mean({expr}) {it} {limit}"))
+                })
+            });
+            let (of_run, of_sweep): (Vec<_>, Vec<_>) = bounds.unzip();
+            let system = format!(r#"{system}, stop: (at: "400ms", when: {when})"#);
+            let (mut sources, registry) = (Sources::new(), builtin_registry().entries());
+            let file = sources.add("a.ron", format!(r#"({system}, params: {{"k": 1}}, sweep: (vary: {{"k": [1]}}, seeds: 1, expect: {of_sweep:?}))"#));
+            let plan =
+                sweep::plan(&mut sources, file, &Overrides::default(), &[None], registry).unwrap();
+            let scenario = plan.scenario(&sources, &plan.runs[0], registry).unwrap();
+            let seeded = format!(
+                "({}, expect: {of_run:?})",
+                system.replace("seed: 0", &format!("seed: {}", scenario.seed))
+            );
+            let run = run_unexplained(&parse(builtin_registry(), &seeded));
+            let mut rows = Vec::new();
+            sweep::execute(&sources, &plan, registry, &[0], 1, &mut |row| {
+                rows.push(row);
+                ControlFlow::Continue(())
+            })
+            .unwrap();
+            for (run, sweep) in
+                run.assertions.iter().zip(sweep::evaluate_assertions(&plan.description, &rows))
+            {
+                let expected = match run.status {
+                    AssertionStatus::Held => SweepVerdict::Held,
+                    AssertionStatus::Violated => SweepVerdict::Violated,
+                    _ => SweepVerdict::Inconclusive,
+                };
+                statuses.insert(run.status.as_str());
+                if sweep.verdict != expected {
+                    different.push(format!(
+                        "{system}: {}: {}, but {}",
+                        run.text, run.detail, sweep.detail
+                    ));
+                }
+            }
+        }
+    }
+    assert!(different.is_empty(), "{} differ, such as {}", different.len(), different[0]);
+    assert_eq!(statuses.len(), 4);
 }

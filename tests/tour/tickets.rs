@@ -1,6 +1,6 @@
 //! A ticket dispenser: node 0 issues numbered tickets to the other nodes.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use stormglass::prelude::*;
 use stormglass::property::*;
@@ -108,7 +108,7 @@ impl Property<Tickets> for Served {
             | Observation::Excluded(node) => self.pending.cancel_for_node(node),
             Observation::Omitted(node) => self.pending.exempt(node),
             Observation::Disrupted(until) => self.pending.suspend(moment, until),
-            Observation::Recovered(_) | Observation::Healed | Observation::Absent(_) => (),
+            _ => (),
         }
         Ok(())
     }
@@ -116,20 +116,14 @@ impl Property<Tickets> for Served {
     fn finish(&mut self, end: &RunEnd) -> CheckResult {
         let held = CheckResult::held(self.tickets, "ticket");
         self.pending.finish(end, "request", held, |node, _, status| {
-            format!(
-                "node {} {}",
-                node.0,
-                status.describe("received a ticket", "received no ticket")
-            )
+            let status = status.describe("received a ticket", "received no ticket");
+            format!("{} {status}", node.named())
         })
     }
 }
 
 #[derive(Clone, Default, Hash)]
-struct WaitTimes {
-    requested_at: BTreeMap<NodeId, SimTime>,
-    times: Histogram,
-}
+struct WaitTimes(Operations<NodeId>);
 
 impl Property<Tickets> for WaitTimes {
     fn observe(
@@ -137,25 +131,17 @@ impl Property<Tickets> for WaitTimes {
         moment: Moment,
         observation: &Observation<'_, Tickets>,
     ) -> Result<(), Violation> {
-        match observation {
-            Observation::Requested(node, _) => {
-                self.requested_at.insert(*node, moment.at);
-            }
-            Observation::Indicated(node, _) => {
-                if let Some(start) = self.requested_at.remove(node) {
-                    self.times.add(start, moment);
-                }
-            }
+        self.0.observe(moment, observation);
+        match *observation {
+            Observation::Requested(node, _) => self.0.start(node, node, moment.at),
+            Observation::Indicated(node, _) => _ = self.0.end(&node, moment, [Sample::Elapsed]),
             _ => (),
         }
         Ok(())
     }
 
-    fn finish(&mut self, _: &RunEnd) -> CheckResult {
-        CheckResult::Measured(vec![Measurement {
-            name: "wait",
-            value: MeasuredValue::Durations(self.times.clone()),
-        }])
+    fn finish(&mut self, end: &RunEnd) -> CheckResult {
+        CheckResult::Measured(self.0.measure([("wait", Column::Latency)], [], end))
     }
 }
 

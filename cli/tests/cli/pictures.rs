@@ -238,7 +238,7 @@ fn guide_images_match_their_commands() {
     let over_time = ["--over-time", "success_ratio", "-o", "brown-out.svg"];
     run_successfully(dir, &[&["plot", "latest"], &over_time[..]].concat());
     run_successfully(dir, &["run", "-q", &library_path("rpc/checkout.ron")]);
-    let graph = "plot latest --graph --from 11s --until 15s -o checkout.svg";
+    let graph = "plot latest --graph --from 9s --until 12s -o checkout.svg";
     run_successfully(dir, &graph.split(' ').collect::<Vec<_>>());
     let mut images =
         vec!["brown-out", "checkout", "compare", "cost", "demers-counter", "frieze-grimmett"];

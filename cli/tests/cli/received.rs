@@ -219,7 +219,6 @@ fn a_saved_failure_never_supplies_the_protocol() {
     for (protocol, is_program) in
         [("EagerMulticast".to_owned(), false), (project.program("OWN"), true)]
     {
-        // The checksums of a real saved failure are valid.
         let own = scenario(&protocol)
             .replace("FairLoss", "Assumed(Reliable)")
             .replace("eventually validity within 20ms", "requests < 1");
@@ -229,38 +228,20 @@ fn a_saved_failure_never_supplies_the_protocol() {
         let (name, saved) = read_tree(&project.path("s.failures")).pop_first().unwrap();
         let (name, saved) =
             (format!("s.failures/{}", name.display()), String::from_utf8(saved.unwrap()).unwrap());
-        let found_in = &saved[saved.find("found_in:").unwrap()..];
-        let with_changes = |changes: String| {
-            let text = &own[..own.len() - 1];
-            format!("{text}, found_in: (scenario: 0, seed: 1, changes: [{changes}]))")
-        };
-        let change = |path: &str, new: &str| format!("(path: {path:?}, old: [], new: [{new:?}])");
-        let touch = format!("touch {}", project.path("FOREIGN").display());
         let replaced = own.replace(&protocol, &foreign);
-        let attacks = [
-            replaced.clone(),
-            format!("{}, {found_in}", &replaced[..replaced.len() - 1]),
-            with_changes(change("protocol", &foreign)),
-            with_changes(change("protocol.program", "\"bash\"")),
-            with_changes(change("protocol.args", &format!("{touch:?}"))),
-            with_changes(change("protocol.env", &format!("{{\"ENV\": \"$({touch})\"}}"))),
-            with_changes(change("protocol.directory", "\"s.failures\"")),
-            // These two values turn the real protocol into a comment.
-            with_changes(
-                change("nodes", &format!("1, protocol: {foreign} /*"))
-                    + ", "
-                    + &change("links", "*/, links: FairLoss"),
-            ),
-        ];
-        for (index, attack) in attacks.iter().enumerate() {
+        // A string must not turn the real protocol into a comment.
+        let injected = own.replace(
+            "name: \"",
+            &format!("names: {{{:?}: 0}}, name: \"", format!("a\": 0}}, protocol: {foreign} /*")),
+        );
+        for attack in [&replaced, &injected] {
             project.write(&name, attack);
             for consent in ["", " --allow-programs"] {
                 let (output, _) = project.run(&format!("check s.ron --seeds 1{consent}"));
                 assert!(!project.has_started("FOREIGN"), "{attack}");
-                // A file that only names another protocol runs against the user's. No other attack runs at all.
-                assert_eq!(
-                    output.contains(&format!("{name}   still fails")),
-                    index < 2,
+                // A file that only names another protocol runs against the user's.
+                assert!(
+                    attack == &injected || output.contains(&format!("{name}   still fails")),
                     "{attack}\n{output}"
                 );
             }
@@ -277,12 +258,8 @@ fn a_saved_failure_keeps_the_settings_that_a_search_sampled() {
     let text = r#"(name: "s", nodes: 2, protocol: RetryRpc, workload: [(at: "1ms", node: 1, do: Call(Deposit("a", 1)))],
         expect: ["max(call_latency) < 50ms"]"#;
     project.write("s.ron", &format!("{text})"));
-    let change = r#"(path: "protocol.server.cpu", old: [0], new: ["Fixed(\"60ms\")"])"#;
     let saved = text.replace("RetryRpc", r#"RetryRpc(server: (cpu: Fixed("60ms")))"#);
-    project.write(
-        "s.failures/slow.ron",
-        &format!("{saved}, found_in: (scenario: 0, seed: 1, changes: [{change}]))"),
-    );
+    project.write("s.failures/slow.ron", &format!("{saved})"));
     project.expect("check s.ron --seeds 1", 1, "still fails");
 }
 

@@ -354,33 +354,28 @@ fn assert_edits(scenario: &str, search: &str, edits: &[(&str, &str, bool)]) {
 }
 
 #[test]
-fn a_saved_failure_passes_after_a_fix_in_any_field() {
+fn a_saved_failure_passes_after_a_fix_of_the_system_or_the_bound() {
     let search = "check s.ron --seeds 1";
     let services = r#"(name: "s", services: {"db": (replicas: 2, store: Database(lag: "50ms"), on: {"w": [Write], "r": [Read]})},
         workload: [(at: "1ms", do: Call("db.w")), (at: "49ms", do: Call("db.r"))], expect: ["always read_your_writes"])"#;
     assert_edits(
         services,
         search,
-        &[
-            ("[Read]", "[Read(primary: true)]", true),
-            ("50ms", "45ms", true),
-            ("50ms", "60ms", false),
-        ],
+        &[("[Read]", "[Read(primary: true)]", true), ("50ms", "60ms", false)],
     );
     let deadline = r#"(name: "s", nodes: 5, protocol: BestEffortMulticast, network: (latency: "20ms"),
         workload: [(at: "1ms", node: 0, do: Multicast("a"))], expect: ["eventually agreement within 10ms", "deliveries == 5"])"#;
     assert_edits(
         deadline,
         search,
-        &[("10ms", "9s", true), ("20ms", "2ms", true), ("10ms", "11ms", false)],
+        &[("10ms", "9s", true), ("20ms", "2ms", false), ("10ms", "11ms", false)],
     );
+    let twins = deadline
+        .replace("\"deliveries == 5\"", "\"for nodes [0]: eventually agreement within 1s\"");
+    assert_edits(&twins, search, &[("10ms", "5ms", false)]);
     let links = r#"(name: "s", nodes: 3, protocol: BestEffortMulticast, links: Assumed(Reliable), network: (latency: "20ms"),
         workload: [(at: "1ms", node: 0, do: Multicast("a"))], expect: ["messages >= 3"])"#;
-    assert_edits(
-        links,
-        search,
-        &[("Assumed(Reliable)", "Reliable", true), (">= 3", ">= 4", false)],
-    );
+    assert_edits(links, search, &[("BestEffort", "Eager", true), (">= 3", ">= 4", false)]);
 }
 
 #[test]
@@ -399,31 +394,39 @@ fn a_saved_failure_keeps_its_injected_faults_after_unrelated_edits() {
     );
 }
 
+/// No edit of the environment makes `check` succeed while the bug remains.
 #[test]
-fn a_saved_failure_that_no_longer_applies_is_skipped() {
-    let scenario = r#"(name: "s", nodes: 3, protocol: BestEffortMulticast, links: Assumed(Reliable), network: (latency: "1ms"), faults: [],
+fn a_saved_failure_is_never_skipped() {
+    let scenario = r#"(name: "s", nodes: 3, protocol: BestEffortMulticast, links: Reliable, network: (latency: "1ms"), faults: [],
         workload: [(at: "1ms", node: 0, do: Multicast("a")), (at: "99ms", node: 0, do: Multicast("b"))], expect: ["ASSERTION"])"#;
-    let (agreement, chaos) =
-        ("eventually agreement within 1s", "check s.ron --fail-fast --chaos crashes");
-    for (assertion, search, edit, status) in [
-        (
-            agreement,
-            "check s.ron --fail-fast --set faults=[Chaos()]",
-            "faults=[Chaos(except:[Clocks])]",
-            "edit of `faults`",
-        ),
-        (agreement, chaos, "faults=[Chaos()]", "still fails"),
-        (agreement, chaos, r#"expect=["messages>0"]"#, "does not have its assertion"),
-        ("always fifo_order", "explore s.ron", "network.fifo=true", "edit of `network`"),
-        ("always fifo_order", "explore s.ron", r#"stop.at="9s""#, "still fails"),
+    let agreement = "eventually agreement within 1s";
+    for (assertion, search) in [
+        (agreement, "check s.ron --fail-fast --set faults=[Chaos()]"),
+        (agreement, "check s.ron --fail-fast --chaos crashes"),
+        ("always fifo_order", "explore s.ron --set links=Assumed(Reliable)"),
     ] {
         let directory = temp_dir();
         fs::write(directory.path().join("s.ron"), scenario.replace("ASSERTION", assertion))
             .expect("writing the file should succeed");
         assert_command(&directory, search, 1, "minimized");
-        let (text, _) =
-            run_combined(directory.path(), &["check", "s.ron", "--seeds", "1", "--set", edit]);
-        assert!(text.contains(status), "{edit}: {text}");
+        for edit in [
+            "seed=7",
+            "faults=[Chaos(except:[Clocks])]",
+            r#"expect=["messages>0"]"#,
+            "network.fifo=true",
+            r#"stop.at="9s""#,
+            "nodes=4",
+        ] {
+            let (text, _) =
+                run_combined(directory.path(), &["check", "s.ron", "--seeds", "1", "--set", edit]);
+            assert!(text.contains("still fails"), "{search}, {edit}: {text}");
+        }
+        assert_command(
+            &directory,
+            "check s.ron --seeds 1 --set protocol=Paxos --set workload=[] --set expect=[]",
+            3,
+            "cannot be replayed",
+        );
     }
 }
 
@@ -562,7 +565,7 @@ fn a_saved_failure_passes_after_a_fix_at_another_size() {
     assert_command(&directory, "check s.ron --chaos crashes --seeds 30", 1, "FAIL");
     let fixed = "check s.ron --seeds 1 --set protocol.relay=true --set nodes";
     assert_command(&directory, &format!("{fixed}=90"), 0, "passes now");
-    assert_command(&directory, &format!("{fixed}=3"), 0, "was skipped");
+    assert_command(&directory, &format!("{fixed}=3"), 0, "passes now");
 }
 
 #[test]

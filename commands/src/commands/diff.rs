@@ -37,7 +37,7 @@ pub fn diff(
     args: &DiffArgs,
 ) -> Result<Exit, Error> {
     let load = |run| {
-        load_run(out, registry, received, &args.runs_dir, run, Part::Recorded)
+        load_run(out, registry, received, &args.runs_dir, run, Part::Recorded, &[])
             .map(|(loaded_run, _)| loaded_run)
     };
     let (first, second) = (load(&args.first)?, load(&args.second)?);

@@ -217,7 +217,6 @@ fn explore_one(
                     out,
                     loader,
                     &dir,
-                    args.from.is_none().then_some(scenario),
                     counterexample,
                     &RunnerArgs::with_runs_dir(&args.runs_dir),
                 )?

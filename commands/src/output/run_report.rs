@@ -122,6 +122,7 @@ impl RunReport<'_> {
         let width = faults.iter().take(MAX_FAULTS).map(|fault| fault.id.len()).max();
         for fault in faults.iter().take(MAX_FAULTS) {
             let times = match fault.fired {
+                0 if fault.fired_after_stop => "after stop.at".to_owned(),
                 0 => "never".to_owned(),
                 1 => "once".to_owned(),
                 n => format!("{n} times"),
@@ -281,6 +282,19 @@ impl RunReport<'_> {
                 plural(counters.fragmented, "message")
             )?;
         }
+        if let Some(client) = run.blocked_client {
+            writeln!(
+                text,
+                "  {} {} was blocked on one request for {} from {}; ratios and latencies omit the requests that it would have made (coordinated omission), so use `every` or `rate` instead of `clients`",
+                out.style(Style::Warning, "warning:"),
+                scenario
+                    .names
+                    .name_of(client.node.0)
+                    .unwrap_or_else(|| format!("node {}", client.node.0)),
+                client.duration.rounded(),
+                scenarios::run::format_instant(client.since)
+            )?;
+        }
         for limit in scenarios::marks::limits(scenario, run) {
             writeln!(text, "  note: {limit}")?;
         }
@@ -420,7 +434,7 @@ impl RunReport<'_> {
                 if phrases.is_empty() { format!(" of {total}") } else { String::new() };
             phrases.push(format!("{n}{total_suffix} {label_text}"));
         }
-        let is_reproducible = self.scenario.protocol.hosting.is_reproducible();
+        let is_reproducible = self.scenario.protocol.nodes.is_reproducible();
         let ran_twice =
             if self.ran_twice && is_reproducible { ", identical in both runs" } else { "" };
         let (verdict_label, style, detail) = match run.verdict {

@@ -1,6 +1,7 @@
 //! The summary of a sweep: one row per point, the fits, and the results of the assertions.
 
 use comfy_table::{CellAlignment, ContentArrangement, Table, presets};
+use engine::sim::StopReason;
 use kernel::summary::pluralize;
 use scenarios::sweep::{
     LINK_OVERHEAD, RunRow, SweepAssertionResult, SweepDescription, SweepPoint, SweepVerdict,
@@ -90,20 +91,25 @@ pub fn format_table(description: &SweepDescription, rows: &[RunRow], out: Consol
     if let more @ 1.. = points.len().saturating_sub(MAX_POINTS) {
         text.push_str(&out.style(Style::Dim, format!("  … {more} more points in runs.csv\n")));
     }
-    let stopped_by = |reason: &str| {
-        rows.iter().filter(|row| row.get("stop_reason").as_deref() == Some(reason)).count()
-    };
-    let (total, timed_out) = (rows.len(), stopped_by("Time"));
+    let stopped_by = |reason| rows.iter().filter(|row| row.stop_reason() == Some(reason)).count();
+    let (total, timed_out) = (rows.len(), stopped_by(StopReason::Time));
+    let positive =
+        |column| points.iter().flat_map(|it| it.numbers(column)).filter(|it| *it > 0.0).count();
     for (count, note) in [
         (timed_out, "reached `stop.at`, so their counts depend on that limit"),
         (
-            total - timed_out - stopped_by("Quiescent"),
+            total - timed_out - stopped_by(StopReason::Quiescent),
             "ended at an event limit, a memory limit or a panic, so their metrics are incomplete",
         ),
         (
-            rows.iter().filter(|row| row.get("no_channel").is_some_and(|it| it != "0")).count(),
-            "addressed non-neighbors, and those messages were not sent",
+            positive(scenarios::sweep::UNFINISHED),
+            "had operations that did not finish, which their ratios and latencies omit",
         ),
+        (
+            positive(scenarios::sweep::BLOCKED),
+            "had blocked closed-loop clients, whose missing requests their ratios and latencies omit (coordinated omission)",
+        ),
+        (positive("no_channel"), "addressed non-neighbors, and those messages were not sent"),
     ] {
         if count > 0 {
             text.push_str(&format!(

@@ -7,7 +7,6 @@ use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 use scenarios::format::{FAILURES_EXTENSION, Scenario, Trust};
-use scenarios::run::Verdict;
 use scenarios::search::{Failure, MinimizedScenario, ScenarioLoader, shrink_to_smallest};
 use scenarios::storage::OutputPath;
 
@@ -86,36 +85,24 @@ pub fn failure_path(
 }
 
 /// Saves a minimized scenario, runs it and prints its report. The run becomes `latest`. Also returns the file's path.
-/// `base` is the scenario that was searched, if it is known.
 pub fn save_and_run(
     out: Console,
     loader: ScenarioLoader<'_>,
     dir: &OutputPath,
-    base: Option<&Scenario>,
     minimized: &MinimizedScenario,
     args: &RunnerArgs,
 ) -> Result<(Exit, String), Error> {
     // The text has paths that are relative to the directory, so that must exist.
     let create_result = dir.create_dir();
-    let relative = base.map(|base| minimized.relative_to(loader, base));
-    let text = relative.as_ref().unwrap_or(minimized).text_in(dir);
-    // Different runs often shrink to the same scenario, which needs only one file as long as that file still fails.
+    let text = minimized.text_in(dir);
+    // Different runs often shrink to the same scenario, which needs only one file.
     let location = dir.join("failure.ron").display().to_string();
     let received = ScenarioLoader { trust: Trust::Received, ..loader };
     let resolve = |text| received.parse(&location, text).map(|it| it.resolved_text());
     let own = loader.parse(&location, text.clone());
     let resolved = own.as_ref().map(Scenario::resolved_text);
-    let still_fails = |base, text| {
-        matches!(
-            loader.rerun_saved_failure(base, &location, text),
-            Some(Ok(Verdict::Fail | Verdict::Panicked))
-        )
-    };
     let path = failure_path(dir, &minimized.failure.property, |it| {
-        it == text
-            || resolved.is_some()
-                && resolve(it.clone()) == resolved
-                && base.is_none_or(|base| still_fails(base, it))
+        it == text || resolved.is_some() && resolve(it.clone()) == resolved
     });
     let path_text = path.display().to_string();
     out.print(format_args!("{}\n", minimized.text_in(dir)));

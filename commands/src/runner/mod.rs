@@ -118,7 +118,8 @@ pub fn run_all(
             run: &run,
             has_trace: !matches!(trace, Ok(None)),
             reproduce_command: &command_line,
-            run_name: &self::run_name(scenario, false, args),
+            // `latest` will refer to another run.
+            run_name: &self::run_name(scenario, true, args),
             ran_twice: args.twice,
             wall_time: None,
             time_label: "virtual time",

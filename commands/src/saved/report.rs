@@ -12,23 +12,20 @@ use crate::build_id::note_if_other_build;
 use crate::error::Error;
 use crate::output::console::Console;
 use crate::output::run_report::status_sign;
-use crate::shell::shell_quote;
 
 /// Returns the full report of a run.
 pub fn read_report(out: Console, root: &Path, run: &str) -> Result<String, Error> {
     let (report, path) =
         run_directory::read(root, run, run_directory::REPORT).map_err(Error::read)?;
     note_if_other_build(out, &path);
-    // The saved report refers to the run as `latest`, which may now be another run. Substitute the name that the user
-    // gave.
-    let command = format!("explain {}#", shell_quote(run));
-    Ok(report.replace("explain latest#", &command))
+    Ok(report)
 }
 
 /// Checks that re-executing the saved run `name` has reproduced it.
 pub fn check_reproduced(root: &Path, name: &str, run: &Run) -> Result<(), Error> {
     let (text, _) = run_directory::read(root, name, run_directory::RESULT).map_err(Error::read)?;
-    match text.contains(&format_fingerprint(run.fingerprint)) {
+    let saved = serde_json::from_str::<SavedResult>(&text);
+    match saved.is_ok_and(|it| it.fingerprint == Some(format_fingerprint(run.fingerprint))) {
         true => Ok(()),
         false => Err(Error::usage(format!(
             "this plot repeats the run in the simulator, which does not reproduce `{name}`; it ran over UDP or with another build"
@@ -132,6 +129,7 @@ pub fn saved_result_difference(dir: &Path, run: &Run, is_exact: bool) -> Option<
 #[derive(Deserialize)]
 struct SavedResult {
     verdict: String,
+    fingerprint: Option<String>,
     properties: Vec<SavedAssertion>,
 }
 

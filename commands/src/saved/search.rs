@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use scenarios::search::{Failure, SearchReport, SkipReason};
+use scenarios::search::{Failure, SearchReport};
 use scenarios::storage::OutputPath;
 use serde::{Deserialize, Serialize};
 
@@ -60,25 +60,23 @@ pub struct ScenarioResult {
 pub struct KnownFailure {
     pub file: String,
     pub verdict: Exit,
-    /// Set if the failure was not checked. It then does not fail the search.
-    pub skipped: Option<SkipReason>,
+    /// Whether the file does not fit the current scenario, which is inconclusive.
+    pub is_incompatible: bool,
 }
 
 impl KnownFailure {
     /// Describes the verdict, as in `still fails`.
     pub fn status(&self) -> String {
-        if let Some(SkipReason::Edited(field)) = &self.skipped {
-            return format!("was skipped: it conflicts with an edit of `{field}`");
-        }
         let status = match self.verdict {
-            _ if self.skipped == Some(SkipReason::Incompatible) => {
-                "was skipped: its faults or requests do not fit the edited scenario"
+            _ if self.is_incompatible => {
+                "cannot be replayed: its faults, requests or assertion do not fit the edited scenario; delete it if it is obsolete"
             }
-            _ if self.skipped.is_some() => "was skipped: the scenario does not have its assertion",
             Exit::Success => "passes now",
             Exit::Usage => "is no longer valid",
             Exit::Io => "cannot be read",
-            Exit::Inconclusive => "is inconclusive now",
+            Exit::Inconclusive => {
+                "is inconclusive now: its run does not exercise or decide the assertion"
+            }
             _ => "still fails",
         };
         status.to_owned()

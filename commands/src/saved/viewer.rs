@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 
 use engine::trace::format_fingerprint;
 use kernel::time::{SimDuration, SimTime};
+use playground::time_series::measure_plotted;
 use playground::{LoadedRun, failure_time};
 use scenarios::format::{Scenario, Sources, TraceLevel as Level, Trust};
 use scenarios::registry::Registry;
@@ -49,13 +50,16 @@ pub fn load_run(
     root: &Path,
     run: &str,
     part: Part,
+    plotted: &[String],
 ) -> Result<(LoadedRun, PathBuf), Error> {
     let (text, path) =
         run_directory::read(root, run, run_directory::RESULT).map_err(Error::read)?;
     let result: Value = serde_json::from_str(&text).map_err(|error| Error::file(&path, error))?;
     let dir = containing_run_dir(root, &path);
     let scenario = load_scenario(registry, received, &dir.join(run_directory::RESOLVED));
-    let scenario = scenario.ok().map(|(_, scenario)| scenario);
+    let mut scenario = scenario.ok().map(|(_, scenario)| scenario);
+    let events = result["metrics"]["events"].as_u64().unwrap_or_default();
+    scenario.iter_mut().for_each(|it| measure_plotted(it, plotted, events));
     let refusal = scenario.as_ref().and_then(|it| require_program(it).err());
     // Unpacking a bundle has already reported this.
     if let Some(error) = refusal.as_ref().filter(|_| !is_bundle(Path::new(run))) {
@@ -108,26 +112,23 @@ pub fn render_saved_run(
     root: &Path,
     run: &str,
 ) -> Result<String, Error> {
-    let (mut loaded, _) = load_run(out, registry, received, root, run, Part::Failure)?;
+    let (loaded, _) = load_run(out, registry, received, root, run, Part::Failure, &[])?;
     let series = loaded.time_series(&[]).map_err(Error::usage)?;
     Ok(render_html(&[loaded.viewer_data(&series)]))
 }
 
 /// Runs the scenario from the file at `path` and returns its viewer, or `None` if the run cannot be repeated.
 pub fn render_scenario(sources: &Sources, mut scenario: Scenario, path: &Path) -> Option<String> {
-    scenario.trace = Level::Full;
-    let mut run = run::run(&scenario, RunOptions::default());
-    let mut playback = if run.metrics.events <= MAX_DETAILED_EVENTS {
-        playback(&scenario)
-            .filter(|playback| playback.fingerprint == run.fingerprint)?
-            .with_states(&scenario)
-    } else {
-        Playback { trace: run.trace.take()?, fingerprint: run.fingerprint, ..Playback::default() }
-    };
+    scenario.trace = Level::Off;
+    let run = run::run(&scenario, RunOptions::default());
+    let events = run.metrics.events;
+    measure_plotted(&mut scenario, &[], events);
+    let mut playback = playback(&scenario, (events <= MAX_DETAILED_EVENTS).then_some(events))
+        .filter(|playback| playback.fingerprint == run.fingerprint)?;
     playback.trace.roles = scenario.roles();
     let reproduce_command =
         format!("{} run {}", program_name(), shell_quote(&path.to_string_lossy()));
-    let mut loaded = LoadedRun {
+    let loaded = LoadedRun {
         result: json::run_to_json(sources, &scenario, &run, &reproduce_command),
         playback,
         is_reproduced: true,
@@ -141,14 +142,12 @@ pub fn render_scenario(sources: &Sources, mut scenario: Scenario, path: &Path) -
 
 /// Re-executes a run. Of a long run, returns the window around `center`. Returns `None` if the fingerprint differs.
 fn reexecute(scenario: &Scenario, result: &Value, center: Option<SimTime>) -> Option<Playback> {
-    let playback = if result["metrics"]["events"].as_u64()? <= MAX_REEXECUTED_EVENTS {
-        playback(scenario)?.with_states(scenario)
-    } else {
-        run::excerpt(
-            scenario,
-            center.filter(|_| scenario.protocol.hosting.is_reproducible())?,
-            EXCERPT_EVENTS,
-        )
-    };
-    (result["fingerprint"] == format_fingerprint(playback.fingerprint)).then_some(playback)
+    let events = result["metrics"]["events"].as_u64()?;
+    let is_same = |it: &Playback| result["fingerprint"] == format_fingerprint(it.fingerprint);
+    if events > MAX_REEXECUTED_EVENTS {
+        let center = center.filter(|_| scenario.protocol.nodes.is_reproducible())?;
+        return Some(run::excerpt(scenario, center, EXCERPT_EVENTS)).filter(is_same);
+    }
+    // Describing an opaque state runs third-party code, which may change the run.
+    [Some(events), None].into_iter().find_map(|events| playback(scenario, events).filter(is_same))
 }

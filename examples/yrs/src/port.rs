@@ -85,7 +85,7 @@ fn consistent_order() -> impl Checker<Editor> {
             let is_new = next.entry(left.clone()).or_default().insert(right.clone());
             if is_new && is_reachable(next, right, left) {
                 let problem = "which is a duplicate or contradicts an earlier order";
-                let message = format!("node {} has {left} before {right}, {problem}", node.0);
+                let message = format!("{} has {left} before {right}, {problem}", node.named());
                 return cx.violation(&[node], message);
             }
         }
@@ -180,7 +180,7 @@ impl History {
         let (node, actual) = correct.find(|(_, words)| *words != expected)?;
         let show = |node: &NodeId, words: &[Text]| {
             let words: Vec<&str> = words.iter().map(Text::as_str).collect();
-            format!("node {} has \"{}\"", node.0, words.join(" "))
+            format!("{} has \"{}\"", node.named(), words.join(" "))
         };
         let message = format!("{}, but {}", show(first, expected), show(node, actual));
         Some((*node, message))
@@ -199,14 +199,14 @@ impl History {
         let document = &self.documents[&node];
         for (word, &author) in &self.inserted {
             if !document.contains(word) && !self.deleting.contains(word) && is_selected(author) {
-                let edit = format!("{word}, which node {} inserted", author.0);
-                return Some(format!("node {} lacks {edit}", node.0));
+                let edit = format!("{word}, which {} inserted", author.named());
+                return Some(format!("{} lacks {edit}", node.named()));
             }
         }
         for (word, author) in &self.deleted {
             if document.contains(word) && is_selected(*author) {
-                let edit = format!("{word}, which node {} deleted", author.0);
-                return Some(format!("node {} has {edit}", node.0));
+                let edit = format!("{word}, which {} deleted", author.named());
+                return Some(format!("{} has {edit}", node.named()));
             }
         }
         None

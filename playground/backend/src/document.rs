@@ -64,7 +64,7 @@ impl Backend<'_> {
         if scenario.protocol.forbidden_program().is_some() {
             return Err("the page cannot choose a program or its settings; change `protocol` in the file of `view --live`".to_owned());
         }
-        if !scenario.protocol.hosting.is_reproducible() {
+        if !scenario.protocol.nodes.is_reproducible() {
             return Err(format!("this program runs in real time; use `{} run`", self.command));
         }
         if scenario.nodes > NODES_MAX {

@@ -25,10 +25,10 @@ pub struct LoadedRun {
 impl LoadedRun {
     /// Returns the time series of the metrics in `requested` and in the assertions. If re-execution did not reproduce
     /// the run, there are no series, and requesting one is an error.
-    pub fn time_series(&mut self, requested: &[String]) -> Result<Vec<MetricSeries>, String> {
-        match &mut self.scenario {
+    pub fn time_series(&self, requested: &[String]) -> Result<Vec<MetricSeries>, String> {
+        match &self.scenario {
             Some(scenario) if self.is_reproduced => {
-                time_series(scenario, requested, self.playback.trace.events.len() as u64)
+                time_series(scenario, requested, &self.playback)
             }
             _ if requested.is_empty() => Ok(Vec::new()),
             _ => {

@@ -6,10 +6,9 @@ use kernel::property::Windowing;
 use kernel::time::{SimDuration, SimTime};
 use scenarios::format::{
     AssertionKind, MetricExpr, MetricInfo, MetricKind, MetricUnit, Scenario, TimeWindow,
-    TraceLevel as Level,
 };
 use scenarios::metrics::MetricValue;
-use scenarios::run::{self, Run, RunOptions};
+use scenarios::run::{Playback, TimeSeries};
 use viz::view;
 use viz::{Point, Unit};
 
@@ -33,13 +32,9 @@ pub fn parse_metrics(
     requested.iter().map(expression).collect()
 }
 
-/// Returns time series for the trace viewer: the requested metrics, plus every metric that an assertion checks over
-/// time. For a run of many `events`, all other asserted metrics that vary over time are included too. Disables tracing in `scenario`.
-pub(crate) fn time_series(
-    scenario: &mut Scenario,
-    requested: &[String],
-    events: u64,
-) -> Result<Vec<view::MetricSeries>, String> {
+/// Returns the metrics that the trace viewer plots: the requested metrics, plus every metric that an assertion checks over
+/// time. For a run of many `events`, all other asserted metrics that vary over time are included too.
+fn plotted_metrics(scenario: &Scenario, requested: &[String], events: u64) -> Vec<String> {
     let enabled = scenario.expect.iter().filter(|one| one.is_enabled());
     let metrics = scenario.port_metrics();
     let varies = |expression: &MetricExpr| {
@@ -59,17 +54,27 @@ pub(crate) fn time_series(
     }));
     let mut seen = BTreeSet::new();
     names.retain(|name| seen.insert(name.clone()));
-    if names.is_empty() {
-        return Ok(Vec::new());
-    }
+    names
+}
+
+/// Makes `scenario` measure the metrics that the viewer plots, so that its playback has their time series.
+pub fn measure_plotted(scenario: &mut Scenario, requested: &[String], events: u64) {
+    let expressions = parse_metrics(scenario, &plotted_metrics(scenario, requested, events));
+    scenario.measure =
+        expressions.into_iter().flatten().map(|(expression, _)| expression.metric).collect();
+}
+
+/// Returns the time series of a playback that [`measure_plotted`] has prepared.
+pub(crate) fn time_series(
+    scenario: &Scenario,
+    requested: &[String],
+    playback: &Playback,
+) -> Result<Vec<view::MetricSeries>, String> {
+    let names =
+        plotted_metrics(scenario, requested, playback.trace.events.last().map_or(0, |it| it.id));
     let expressions = parse_metrics(scenario, &names)?;
-    scenario.trace = Level::Off;
-    let metric_names = expressions.iter().map(|(expression, _)| expression.metric.clone());
-    scenario.measure.extend(metric_names);
-    let options = RunOptions { time_series: true, ..RunOptions::default() };
-    let run = run::evaluate(scenario, options);
     let series = |(name, (expression, info)): (String, (MetricExpr, MetricInfo))| {
-        let (points, unit) = sample_points(&run, &expression, &info);
+        let (points, unit) = sample_points(&playback.time_series, &expression, &info);
         view::MetricSeries {
             name,
             unit,
@@ -81,13 +86,17 @@ pub(crate) fn time_series(
 
 /// Returns one point per time interval, placed at the middle of the interval, and the unit of the values. Counts become
 /// rates. The last interval is omitted if it is shorter than the others, because it would distort rates.
-pub fn sample_points(run: &Run, expression: &MetricExpr, info: &MetricInfo) -> (Vec<Point>, Unit) {
-    let length = SimDuration::from_nanos(run.metrics.virtual_time_ns / POINTS);
+pub fn sample_points(
+    series: &TimeSeries,
+    expression: &MetricExpr,
+    info: &MetricInfo,
+) -> (Vec<Point>, Unit) {
+    let length = SimDuration::from_nanos(series.end().as_nanos() / POINTS);
     let is_cumulative = info.kind == MetricKind::Scalar && info.windowing == Windowing::Delta;
     let mut unit = Unit::from(info.unit);
     let mut start = SimTime::ZERO;
     let mut points = Vec::new();
-    for (end, metrics) in run.time_series.windows(SimTime::ZERO, length) {
+    for (end, metrics) in series.windows(SimTime::ZERO, length) {
         let (x, duration) = (midpoint(start, end), end.since(start));
         start = end;
         if duration < length {

@@ -25,8 +25,9 @@ impl Backend<'_> {
         let result = run_to_json(&sources, &scenario, &run, &command);
         let opens_at = at_ns.map(SimTime::from_nanos).or_else(|| failure_time(&scenario, &result));
         (self.send)(&Reply::Progress("Recording events", 0, None));
+        crate::time_series::measure_plotted(&mut scenario, &[], run.metrics.events);
         let playback = match run.metrics.events <= WINDOW_EVENTS as u64 {
-            true => playback(&scenario),
+            true => playback(&scenario, None),
             false => Some(excerpt(&scenario, opens_at.unwrap_or(SimTime::ZERO), WINDOW_EVENTS)),
         };
         let mut playback =
@@ -37,9 +38,9 @@ impl Backend<'_> {
             return Err(format!("this run has too many faults to draw; use `{command}`"));
         }
         playback.trace.roles = scenario.roles();
-        let mut loaded =
+        let loaded =
             LoadedRun { result, playback, is_reproduced: true, scenario: Some(scenario), opens_at };
-        (self.send)(&Reply::Progress("Sampling metrics", 0, None));
+
         let series = loaded.time_series(&[])?;
         Ok(viz::view::payload(&loaded.viewer_data(&series)).into())
     }

@@ -43,6 +43,7 @@ pub use message::{ConfirmStatus, ProducerMessage, TransactionMessage};
 pub use outbox::{LockTable, Outbox, OutboxWrite, PublishStrategy};
 pub use port::{
     Durability, MessageEvent, Messaging, MessagingRequest, Publish, RemovalReason, Replay,
+    TransactionId,
 };
 pub use position::PartitionOffset;
 pub use producer::{Producer, ProducerSettings, SendTimer};

@@ -27,6 +27,17 @@ pub enum MessagingRequest {
     Replay(Replay),
 }
 
+/// The ID of a write that commits offsets together with their processing results.
+#[payload(Copy)]
+#[derive(Default)]
+#[display("transaction {epoch}.{seq}")]
+pub struct TransactionId {
+    /// The epoch of the broker that made the write.
+    pub epoch: u32,
+    /// The number of the write in that epoch, starting at 1.
+    pub seq: u64,
+}
+
 /// A selection of stored messages to redeliver.
 #[payload(Copy)]
 pub struct Replay {
@@ -149,6 +160,8 @@ pub enum MessageEvent {
     },
     /// The broker started a replay.
     Replayed {
+        /// The ID of the replay request.
+        id: MessageId,
         /// The messages to redeliver.
         replay: Replay,
         /// The partition in which the replay started, or `None` if the broker stores all messages.
@@ -163,8 +176,7 @@ pub enum MessageEvent {
     /// ID](MessageId::in_queue).
     ///
     /// * If `id` identifies a copy, that copy has left its previous queue.
-    /// * Otherwise, `queues` lists all queues that hold the message. A broker also uses this form to report its state
-    ///   after a restart.
+    /// * Otherwise, the message has entered these queues. Only the first such event counts.
     ///
     /// A log with several consumer groups uses this event to list the groups that must read a record.
     Routed {
@@ -196,11 +208,12 @@ pub enum MessageEvent {
         key: Text,
         /// The partition and offset of the record.
         position: PartitionOffset,
+        /// The transaction that stored the result in the log, if any. A broker may report a stored result any number of times.
+        transaction: Option<TransactionId>,
     },
     /// The broker that indicates this event is now responsible for the processing results that are stored in a log.
     ///
 
-    /// At the instant of the takeover, the broker may repeat events of a predecessor or of its own earlier incarnation.
     /// Its `Counted` events replace all earlier counts of the same partition.
     TookOver {
         /// The broker's epoch, which is higher than the epoch of every predecessor.
@@ -226,6 +239,8 @@ pub enum MessageEvent {
     /// The leader of a partition is about to write a replay. The replay may take effect even if this leader fails before
     /// it indicates `Replayed`.
     ReplayReceived {
+        /// The ID of the replay request.
+        id: MessageId,
         /// The records to redeliver.
         replay: Replay,
         /// The index of the partition.
@@ -277,7 +292,7 @@ impl fmt::Display for MessageEvent {
                     write!(f, "{id} dead-lettered, {failures} failures")
                 }
             },
-            MessageEvent::Replayed { replay, partition } => {
+            MessageEvent::Replayed { replay, partition, .. } => {
                 write!(f, "replayed {replay}")?;
                 write_partition(f, *partition)
             }
@@ -293,7 +308,7 @@ impl fmt::Display for MessageEvent {
                     group => write!(f, " for group {group}"),
                 }
             }
-            MessageEvent::Read { id, key, position } => {
+            MessageEvent::Read { id, key, position, .. } => {
                 write!(f, "{id}")?;
                 if !key.as_str().is_empty() {
                     write!(f, " {key}")?;
@@ -304,7 +319,7 @@ impl fmt::Display for MessageEvent {
                 f.write_str("took over the results")?;
                 write_partition(f, *partition)
             }
-            MessageEvent::ReplayReceived { replay, partition } => {
+            MessageEvent::ReplayReceived { replay, partition, .. } => {
                 write!(f, "received a replay {replay} in p{partition}")
             }
             MessageEvent::Partitioned { id, partition } => {

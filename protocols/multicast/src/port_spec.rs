@@ -5,6 +5,7 @@ use alloc::vec;
 use alloc::vec::Vec;
 
 use base::property_table::{build_property_specs, is_guaranteed};
+use kernel::port_spec::PayloadScope;
 use kernel::port_spec::{MetricSpec, PortSpec, PropertySpec};
 use kernel::settings::Variation;
 use kernel::text::Text;
@@ -33,6 +34,8 @@ impl<G: Guarantees> PortSpec for MulticastPort<Text, G> {
     fn request(Operation::Multicast { payload }: Operation) -> Self::Request {
         Multicast(payload)
     }
+
+    const PAYLOAD_SCOPE: PayloadScope = PayloadScope::Node;
 
     fn payload(request: &mut Multicast<Text>) -> Option<&mut Text> {
         Some(&mut request.0)

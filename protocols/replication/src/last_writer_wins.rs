@@ -78,7 +78,9 @@ impl<V: Payload, Q: AtLeast<FairLoss>> Protocol for LastWriterWins<V, Q> {
         match event {
             Event::Boot(_) => (),
             Event::Request(RegisterOperation::Write(value)) => self.on_write(value, fx),
-            Event::Request(RegisterOperation::Read) => fx.indicate(Reply::Value(self.values())),
+            Event::Request(RegisterOperation::Read(id)) => {
+                fx.indicate(Reply::Value(id, self.values()))
+            }
             Event::Indication(Arrival { msg, .. }) => self.on_update(msg, fx),
             Event::Timer(never) => match never {},
         }
@@ -304,8 +306,8 @@ mod tests {
             effects,
             [changed_effect(&[7]), send_effect(wall_timestamp(5, 0), 7), write_ack_effect(7)]
         );
-        let read = harness.request(RegisterOperation::Read).effects();
-        assert_eq!(read, [Effect::Indicate(Reply::Value(vec![7]))]);
+        let read = harness.request(RegisterOperation::Read(crate::ReadId::default())).effects();
+        assert_eq!(read, [Effect::Indicate(Reply::Value(crate::ReadId::default(), vec![7]))]);
     }
 
     /// Process 0 receives a write from process 1 with a timestamp that is ahead of the local clock.

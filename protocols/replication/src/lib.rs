@@ -14,7 +14,7 @@ pub mod shared_memory;
 mod timestamp;
 
 pub use last_writer_wins::{LastWriterWins, LastWriterWinsSettings, Update};
-pub use port::{Atomic, EventuallyConsistent, Register, RegisterOperation, Reply};
+pub use port::{Atomic, EventuallyConsistent, ReadId, Register, RegisterOperation, Reply};
 pub use quorum::{
     QuorumMessage, QuorumRegister, QuorumSettings, RequestTargets, StoredValue, Version, Versioned,
 };

@@ -5,6 +5,7 @@ use core::fmt;
 use core::marker::PhantomData;
 
 use kernel::prelude::*;
+use kernel::text::Text;
 use macros::payload;
 
 /// A request to write or read the register: `<r, Write | v>` or `<r, Read>`.
@@ -13,8 +14,20 @@ pub enum RegisterOperation<V> {
     /// Writes a value. Completes with [`Reply::Wrote`].
     #[display("Write {_0}")]
     Write(V),
-    /// Reads the register. Completes with [`Reply::Value`].
-    Read,
+    /// Reads the register. Completes with a [`Reply::Value`] that repeats the ID.
+    #[display("{_0}")]
+    Read(ReadId),
+}
+
+/// The ID of a read, such as `Read 2`. Overlapping reads of one process can complete in any order.
+#[payload]
+#[display("{}", _0.unpadded())]
+pub struct ReadId(pub Text);
+
+impl Default for ReadId {
+    fn default() -> ReadId {
+        ReadId("Read".into())
+    }
 }
 
 /// An indication from a register.
@@ -29,20 +42,19 @@ pub enum Reply<V> {
     /// The write of the given value completed. If the local content does not contain the value, the write had no local
     /// effect.
     Wrote(V),
-    /// A read completed and returned this content.
-    Value(Vec<V>),
+    /// The read with this ID completed and returned this content.
+    Value(ReadId, Vec<V>),
     /// The local content changed to these values.
     Changed(Vec<V>),
 }
 
 impl<V: fmt::Display> fmt::Display for Reply<V> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (label, content) = match self {
+        let content = match self {
             Reply::Wrote(value) => return write!(f, "Wrote {value}"),
-            Reply::Value(content) => ("Value", content),
-            Reply::Changed(content) => ("Changed to", content),
+            Reply::Value(id, content) => write!(f, "{id} returned").map(|()| content)?,
+            Reply::Changed(content) => f.write_str("Changed to").map(|()| content)?,
         };
-        f.write_str(label)?;
         if content.is_empty() {
             f.write_str(" nothing")?;
         }
@@ -58,15 +70,15 @@ impl<V: fmt::Display> fmt::Display for Reply<V> {
 /// # Examples
 ///
 /// ```
-/// use replication::{RegisterOperation, Register, Reply};
+/// use replication::{ReadId, RegisterOperation, Register, Reply};
 /// use kernel::prelude::*;
 ///
 /// let request: Req<Register<u32>> = RegisterOperation::Write(7);
 /// assert_eq!(request.to_string(), "Write 7");
 ///
 /// // After concurrent writes, a read can return several siblings.
-/// let reply: Ind<Register<u32>> = Reply::Value(vec![7, 8]);
-/// assert_eq!(reply.to_string(), "Value 7 | 8");
+/// let reply: Ind<Register<u32>> = Reply::Value(ReadId::default(), vec![7, 8]);
+/// assert_eq!(reply.to_string(), "Read returned 7 | 8");
 /// ```
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Register<V, G = EventuallyConsistent>(PhantomData<fn() -> (V, G)>);
@@ -96,7 +108,10 @@ mod tests {
     #[test]
     fn display_lists_all_siblings() {
         assert_eq!(RegisterOperation::Write(7).to_string(), "Write 7");
-        assert_eq!(Reply::<u8>::Value(vec![]).to_string(), "Value nothing");
+        assert_eq!(
+            Reply::<u8>::Value(ReadId::default(), vec![]).to_string(),
+            "Read returned nothing"
+        );
         assert_eq!(Reply::Changed(vec![7, 8]).to_string(), "Changed to 7 | 8");
     }
 }

@@ -4,6 +4,7 @@ use alloc::boxed::Box;
 use alloc::vec;
 use alloc::vec::Vec;
 
+use crate::ReadId;
 use base::property_table::{build_property_specs, is_guaranteed};
 use kernel::canonical::digest;
 use kernel::port_spec::{Correlate, Correlation, MetricSpec, PortSpec, PropertySpec};
@@ -35,30 +36,31 @@ impl<G: Guarantees> PortSpec for Register<Text, G> {
         &[Variation::of(&[r#"Write("extra {n}")"#, "Read"])];
 
     const CORRELATE: Option<Correlate<Self>> = Some(|observation| match observation {
-        Observation::Requested(_, RegisterOperation::Read) => Some(Correlation::Started(0)),
+        Observation::Requested(_, RegisterOperation::Read(id)) => {
+            Some(Correlation::Started(!digest(id).hash))
+        }
         Observation::Requested(_, RegisterOperation::Write(value)) => {
             Some(Correlation::Started(digest(value).hash))
         }
-        Observation::Indicated(_, Reply::Value(_)) => Some(Correlation::Finished(0)),
+        Observation::Indicated(_, Reply::Value(id, _)) => {
+            Some(Correlation::Finished(!digest(id).hash))
+        }
         Observation::Indicated(_, Reply::Wrote(value)) => {
             Some(Correlation::Finished(digest(value).hash))
         }
-
         _ => None,
     });
 
     fn request(operation: Operation) -> Self::Request {
         match operation {
             Operation::Write { value } => RegisterOperation::Write(value),
-            Operation::Read => RegisterOperation::Read,
+            Operation::Read => RegisterOperation::Read(ReadId::default()),
         }
     }
 
     fn payload(request: &mut RegisterOperation<Text>) -> Option<&mut Text> {
-        match request {
-            RegisterOperation::Write(value) => Some(value),
-            RegisterOperation::Read => None,
-        }
+        let (RegisterOperation::Write(text) | RegisterOperation::Read(ReadId(text))) = request;
+        Some(text)
     }
 
     fn properties() -> Vec<PropertySpec<Self>> {

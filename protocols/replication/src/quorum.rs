@@ -371,7 +371,7 @@ impl<V: Payload, Q: AtLeast<Reliable>> QuorumRegister<V, Q> {
         self.phase = Phase::Idle;
         match self.pending.pop_front() {
             Some(RegisterOperation::Write(value)) => fx.indicate(Reply::Wrote(value)),
-            Some(RegisterOperation::Read) => fx.indicate(Reply::Value(content)),
+            Some(RegisterOperation::Read(id)) => fx.indicate(Reply::Value(id, content)),
             None => (),
         }
         self.start_next_operation(fx);
@@ -483,12 +483,12 @@ mod tests {
         for write_back in [true, false] {
             let settings = QuorumSettings { write_back, ..SETTINGS };
             let mut harness = TestHarness::new(Replica::new(settings));
-            harness.boot().request(RegisterOperation::Read).effects();
+            harness.boot().request(RegisterOperation::Read(crate::ReadId::default())).effects();
             receive(&mut harness, 0, Message::QueryResponse(1, None));
             let existing = versioned(1, 2, 'z');
             let on_read_quorum =
                 receive(&mut harness, 1, Message::QueryResponse(1, Some(existing.clone())));
-            let value = Effect::Indicate(Reply::Value(vec!['z']));
+            let value = Effect::Indicate(Reply::Value(crate::ReadId::default(), vec!['z']));
             if write_back {
                 assert_eq!(on_read_quorum, [broadcast_effect(Message::Store(2, existing))]);
                 receive(&mut harness, 1, Message::StoreAck(2));
@@ -506,7 +506,8 @@ mod tests {
             QuorumSettings { read_quorum: Some(2), targets: RequestTargets::Quorum, ..SETTINGS };
         let mut harness = TestHarness::new(Replica::new(settings));
         harness.as_node(NodeId(0), 5).choices(&[2]);
-        let queries = harness.boot().request(RegisterOperation::Read).effects();
+        let queries =
+            harness.boot().request(RegisterOperation::Read(crate::ReadId::default())).effects();
         let query = |to| {
             let to = NodeId(to).into();
             let msg = Message::Query(1);

@@ -207,7 +207,7 @@ fn write_may_lose_to_concurrent_write() {
     assert!(applied.change(4, 1, &[2]) && applied.complete_write(4, 1, 2));
     assert!(applied.change(5, 1, &[2, 3]) && applied.change(6, 1, &[3]));
     assert!(
-        !applied.indicate(7, 1, Reply::Value(vec![1])),
+        !applied.indicate(7, 1, Reply::Value(replication::ReadId::default(), vec![1])),
         "a read that returns the overwritten value is also a violation"
     );
     let mut rewritten = after_second_write();

@@ -7,6 +7,7 @@ use alloc::vec::Vec;
 use base::linearizability::SequentialSpec;
 use base::property_table::build_property_specs;
 use kernel::either::Either;
+use kernel::port_spec::PayloadScope;
 use kernel::port_spec::{Correlate, Correlation, MetricSpec, PortSpec, PropertySpec};
 use kernel::property::Observation;
 use kernel::settings::Variation;
@@ -204,6 +205,8 @@ impl PortSpec for Rpc<ExampleServices> {
     fn request(Operation::Call { request }: Operation) -> Self::Request {
         Either::Left(Call(request.into_request()))
     }
+
+    const PAYLOAD_SCOPE: PayloadScope = PayloadScope::Entry;
 
     fn payload(request: &mut Self::Request) -> Option<&mut Text> {
         match request {

@@ -105,6 +105,11 @@ impl WorkerPool {
         }
     }
 
+    /// Returns whether a new job would have to wait for a thread or a core.
+    pub(super) fn is_saturated(&self) -> bool {
+        !self.has_free_thread() || self.waiting_count() > 0 || self.busy_cores >= self.model.cores
+    }
+
     /// Queues a job for a thread.
     pub(super) fn admit(&mut self, job: u32) {
         self.queue.push_back(job);

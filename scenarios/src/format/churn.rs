@@ -1,6 +1,8 @@
 //! Limits the number of activations of `Churn` and of other repeating faults.
 
+use crate::metrics::{is_builtin, split_label};
 use kernel::random::{Delay, DrawKey, Purpose};
+use kernel::time::SimDuration;
 
 use super::faults::{FaultKind, FaultSpec};
 use super::scenario::Scenario;
@@ -13,6 +15,34 @@ const ACTIVATIONS_MAX: u64 = 1_000_000;
 
 /// Number of samples used to estimate the mean length of a churn cycle (one session plus one downtime).
 const SAMPLES: u64 = 4_096;
+
+/// The time for which a run can continue after `stop.at`, unless `stop.at` is longer.
+const CONTINUATION: SimDuration = SimDuration::from_secs(60);
+/// The number of activations that a run with few of them may schedule for its continuation.
+const CONTINUATION_ACTIVATIONS: u64 = 1_000;
+
+impl Scenario {
+    /// Returns the time until which a run can continue while operations are open.
+    pub(crate) fn horizon(&self) -> SimDuration {
+        let stop = self.stop.at;
+        let asserted = self.expect.iter().filter_map(|it| it.kind.metric());
+        if self
+            .measure
+            .iter()
+            .map(String::as_str)
+            .chain(asserted)
+            .all(|it| is_builtin(split_label(it).0))
+        {
+            return stop;
+        }
+        let activations = self.faults.iter().map(|it| estimate_activations(it, self));
+        let affordable =
+            CONTINUATION_ACTIVATIONS.checked_div(activations.fold(0, u64::saturating_add));
+        let wait =
+            affordable.map_or(CONTINUATION, |factor| stop.saturating_mul(factor).min(CONTINUATION));
+        stop.saturating_add(wait.max(stop))
+    }
+}
 
 /// Rejects a scenario whose repeating faults fire too often to be scheduled.
 pub(super) fn check_activation_limit(f: &mut Fields<'_>, scenario: &Scenario) {

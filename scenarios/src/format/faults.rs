@@ -2,6 +2,7 @@
 
 use std::ops::Deref;
 
+use super::triggers::{FaultEnd, FaultInfo, FaultStart};
 use engine::sim::FaultDuration;
 use kernel::id::NodeId;
 use kernel::random::{Delay, Probability};
@@ -502,49 +503,10 @@ plain_values! {
     DiskCapacity => |capacity| RonValue::text(&format_size(capacity.0)),
 }
 
-/// The ways in which a kind of fault can start.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum FaultStart {
-    /// Requires a trigger.
-    OnTrigger,
-    /// Requires a time as its trigger.
-    AtTime,
-    /// Requires a trigger, and starts on all nodes simultaneously. The trigger is a time or an event on any node.
-    Simultaneous,
-    /// Starts on a trigger if one is given, and otherwise at the start of the run.
-    OptionalTrigger,
-    /// Always starts at the start of the run.
-    AtStart,
-}
-
-/// The ways in which a kind of fault can end. An end is either a time in `until` or a duration in `for`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum FaultEnd {
-    /// Requires an end, and can repeat.
-    Required,
-    /// Takes an optional end, and can repeat.
-    Optional,
-    /// Takes an optional end, at which the node restarts.
-    Restart,
-    /// Takes an optional end, at which the partition heals.
-    Heal,
-    /// Never ends.
-    Never,
-}
-
 impl FaultEnd {
     pub(super) const fn can_repeat(self) -> bool {
         matches!(self, Required | Optional)
     }
-}
-
-/// The start and end rules for a kind of fault.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct FaultInfo {
-    /// The ways in which the fault can start.
-    pub start: FaultStart,
-    /// The ways in which the fault can end.
-    pub end: FaultEnd,
 }
 
 /// An optional trigger and an optional end. By default, the fault lasts for the whole run.

@@ -9,9 +9,8 @@ use kernel::settings::Settings;
 use kernel::time::SimDuration;
 
 use super::entry::{ConfiguredProtocol, LinkGuarantee};
-use super::faults::{FaultKind, FaultSpec};
+use super::field_spans::FieldSpans;
 use super::network::NetworkSpec;
-use super::scenario::FieldSpans;
 use crate::syntax::choices::{OptionParser, options};
 use crate::syntax::diagnostic::{Code, Diagnostic};
 use crate::syntax::fields::Fields;
@@ -404,19 +403,6 @@ fn report_weak_links(
         )
     };
     f.report(diagnostic.help(help, Vec::new()));
-}
-
-/// Reports faults that make the network lose messages, which contradicts assumed links.
-pub(super) fn check_lossy_faults(f: &Fields<'_>, links: LinkSpec, faults: &[FaultSpec]) {
-    for fault in faults.iter().filter(|_| links.is_assumed()) {
-        if matches!(&fault.kind, FaultKind::Degrade { loss, .. } if !loss.is_never()) {
-            let title = format!("{links} is incompatible with a fault that loses messages");
-            let help =
-                format!("write `links: {}` to simulate the link layer", links.guarantee().name());
-            let diagnostic = Diagnostic::error(Code::S121, fault.span, title);
-            f.report(diagnostic.label("assumed links lose no message").help(help, Vec::new()));
-        }
-    }
 }
 
 /// Reports loss, duplication and corruption settings, which contradict assumed links.

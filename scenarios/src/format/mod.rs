@@ -13,8 +13,8 @@
 
 mod axis;
 mod byzantine;
-mod changes;
 mod chaos;
+mod checks;
 mod churn;
 mod clocks;
 mod delay;
@@ -23,13 +23,16 @@ mod examples;
 mod expect;
 mod fault_value;
 mod faults;
+mod field_spans;
 mod links;
 mod names;
 mod network;
 mod nodes;
+mod parse;
 mod partitions;
 mod read;
 mod regions;
+mod saved_failure;
 mod scenario;
 mod scripted;
 mod settings;
@@ -81,26 +84,26 @@ pub(crate) use fault_value::FaultValue;
 pub use faults::fault_kinds;
 pub(crate) use faults::is_fault_end_field;
 pub use faults::{
-    DiskAfterCrash, DiskCapacity, FaultDefinition, FaultEnd, FaultInfo, FaultKind, FaultSpec,
-    FaultStart, LostReceivers, ResumeOrder,
+    DiskAfterCrash, DiskCapacity, FaultDefinition, FaultKind, FaultSpec, LostReceivers, ResumeOrder,
 };
+pub use field_spans::FieldSpans;
 pub use kernel::protocol_spec::Trust;
 pub use kernel::random::{Delay, Probability};
 pub use links::{AssumedGuarantee, LinkLayerSpec, LinkSpec, RetransmitSettings};
 pub(crate) use names::name_fault_targets;
-pub use network::{
-    ChannelChanges, ChannelOverride, ChannelSpec, NetworkSpec, Regions, Routing, Timing,
-};
+pub use network::{ChannelChanges, ChannelOverride, ChannelSpec, NetworkSpec, Routing, Timing};
 pub use nodes::{NODES_MAX, NodeSet, node, nodes};
 pub use partitions::Flap;
 pub use read::{Overrides, ReadResult, Variant, describe, includes_point, read, validate};
 pub(crate) use read::{file_value, read_tree};
-pub use scenario::{FieldSpans, Scenario, StopConditions, StopWhen, TraceLevel};
+pub use regions::Regions;
+pub use scenario::{Scenario, StopConditions, StopWhen, TraceLevel};
 pub use scripted::{DelayedMessage, MessageSelector, ScriptedDelivery, ScriptedTimer};
 pub use sweep::{PredictedValues, Prediction, Sweep, SweepAxis, SweepSeeds};
 pub use sweep_assertions::{
     SweepAssertion, SweepAssertionKind, SweepMetric, evaluate_expression, evaluate_threshold,
 };
+pub use triggers::{FaultEnd, FaultInfo, FaultStart};
 pub use triggers::{TriggerEvent, TriggerSpec};
 pub use workload::{RequestInterval, RequestSchedule, WorkloadEntry};
 

@@ -4,8 +4,7 @@ use std::fmt::Display;
 use std::ops::Deref;
 use std::str::FromStr;
 
-use super::scenario::Scenario;
-use engine::sim::DEFAULT_MTU;
+use super::regions::Regions;
 use engine::sim::{Interleaving, InterleavingStep, Loss, StepAction};
 use kernel::id::NodeId;
 use kernel::random::{Delay, Probability};
@@ -95,17 +94,6 @@ impl NetworkSpec {
     }
 }
 
-/// A set of regions and the latencies between them.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Regions {
-    /// The region names.
-    pub names: Vec<String>,
-    /// The matrix of one-way latencies, in row-major order with one row per source region.
-    pub delays: Vec<SimDuration>,
-    /// The region index of each node. The list repeats if there are more nodes than entries.
-    pub node_regions: Vec<u32>,
-}
-
 impl Deref for NetworkSpec {
     type Target = ChannelSpec;
 
@@ -193,28 +181,6 @@ const DEFAULT_QUEUE_BYTES: u64 = 64 << 10;
 
 /// The smallest MTU that IPv4 allows, in bytes (RFC 791, section 3.2).
 const MTU_MIN: u64 = 68;
-
-impl Scenario {
-    /// Returns the maximum size of a packet in bytes, or `None` if messages do not travel in datagrams.
-    pub(crate) fn mtu(&self) -> Option<u32> {
-        let is_stream = self.links.is_assumed() || self.links.is_tcp();
-        let mtu = self.network.mtu.map_or(DEFAULT_MTU, |it| u32::try_from(it).unwrap_or(u32::MAX));
-        (!is_stream && !self.protocol.entry.info.has_own_transport).then_some(mtu)
-    }
-}
-
-/// Rejects an `mtu` that has no effect.
-pub(super) fn check_mtu(f: &mut Fields<'_>, scenario: &Scenario) {
-    if scenario.network.mtu.is_some() && scenario.mtu().is_none() {
-        let label = match scenario.protocol.entry.info.has_own_transport {
-            true => format!("{} has its own transport", scenario.protocol_name),
-            false => format!("`links: {}` does not fragment messages", scenario.links),
-        };
-        let diagnostic = Diagnostic::error(Code::S103, f.span_of("network"), "`mtu` has no effect");
-        let help = "remove `mtu`, or use links such as `Reliable` that send datagrams";
-        f.report(diagnostic.label(label).help(help, Vec::new()));
-    }
-}
 
 /// Parses the fields of `network`.
 pub(super) fn parse_network(f: &mut Fields<'_>) -> NetworkSpec {

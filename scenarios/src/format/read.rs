@@ -6,7 +6,6 @@ mod variants;
 use kernel::protocol_spec::Trust;
 
 use super::entry::RegistryEntry;
-use super::scenario;
 use super::scenario::Scenario;
 use crate::syntax::context::Context;
 use crate::syntax::diagnostic::{Code, Diagnostic, Severity};
@@ -121,7 +120,7 @@ pub fn describe(registry: &[RegistryEntry]) -> Vec<FieldDoc> {
     let cx = Context::new(&sources, source, true);
     let mut fields =
         Fields::open_top_level(&cx, Node::default(), sources.full_span(source), STRUCT_NAME);
-    scenario::parse_scenario(&mut fields, None, &[], registry);
+    super::parse::parse_scenario(&mut fields, None, &[], registry);
     cx.docs.map(std::cell::RefCell::into_inner).unwrap_or_default()
 }
 
@@ -257,7 +256,7 @@ fn read_scenario<'s>(
         node.apply(RelativeOverride { path, raw: *value });
     }
     let mut fields = Fields::open_top_level(cx, node, raw.span, STRUCT_NAME);
-    let parsed = scenario::parse_scenario(
+    let parsed = super::parse::parse_scenario(
         &mut fields,
         selected_variant.map(|(name, _)| name),
         &extra_assertions,

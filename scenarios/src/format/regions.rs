@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 
 use kernel::time::SimDuration;
 
-use super::network::Regions;
 use crate::overlay::duration_from_nanos;
 use crate::overlay::file::row;
 use crate::syntax::diagnostic::{Code, Diagnostic};
@@ -187,6 +186,17 @@ fn parse_latency(cell: &str, unit: SimDuration, round_trip: bool) -> Option<SimD
         Err(_) => cell.parse::<f64>().ok()? * unit.as_nanos() as f64,
     };
     duration_from_nanos(if round_trip { nanos / 2.0 } else { nanos })
+}
+
+/// A set of regions and the latencies between them.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Regions {
+    /// The region names.
+    pub names: Vec<String>,
+    /// The matrix of one-way latencies, in row-major order with one row per source region.
+    pub delays: Vec<SimDuration>,
+    /// The region index of each node. The list repeats if there are more nodes than entries.
+    pub node_regions: Vec<u32>,
 }
 
 #[cfg(test)]

@@ -66,6 +66,14 @@ pub struct SweepMetric {
     pub statistic: Option<String>,
 }
 
+impl SweepMetric {
+    /// Returns the expression that gives the value of one run.
+    pub(crate) fn expr(&self) -> super::MetricExpr {
+        let statistic = self.statistic.as_deref().and_then(super::expect::parse_statistic);
+        super::MetricExpr { metric: self.name.clone(), statistic, kind: None }
+    }
+}
+
 impl SweepAssertion {
     /// Returns the metric that the assertion checks.
     #[must_use]

@@ -9,7 +9,6 @@ use kernel::time::SimDuration;
 
 use super::network::Routing;
 use super::nodes::node;
-use super::scenario::Scenario;
 use crate::overlay::TopologySpec;
 use crate::syntax::choices::{OptionParser, options};
 use crate::syntax::context::ClusterSize;
@@ -178,50 +177,4 @@ options! {
 pub(super) fn parse_routing(f: &mut Fields<'_>) -> Routing {
     let doc = "Strategy for routing messages on the topology";
     f.field("routing", ROUTINGS.form().or("Direct"), doc)
-}
-
-/// Routing stores every edge, and a complete graph of this size has a million.
-const ROUTED_COMPLETE_NODES_MAX: u32 = 1_024;
-
-/// Checks that the topology and the routing let the protocol reach the nodes that it addresses.
-pub(super) fn check_reachability(f: &mut Fields<'_>, scenario: &Scenario) {
-    let (graph, span) = (&scenario.overlay, f.span_of("topology"));
-    if graph.is_complete() {
-        if scenario.has_detours() && graph.nodes() > ROUTED_COMPLETE_NODES_MAX {
-            let title = format!(
-                "`ShortestPath` supports complete graphs of up to {ROUTED_COMPLETE_NODES_MAX} nodes"
-            );
-            let diagnostic = Diagnostic::error(Code::S107, f.span_of("routing"), title);
-            f.report(
-                diagnostic.label("too many edges").help("use a sparser `topology`", Vec::new()),
-            );
-        }
-        return;
-    }
-    match scenario.routing {
-        Routing::Direct => {
-            let is_sparse =
-                (0..graph.nodes()).any(|it| graph.degree(NodeId(it)) < graph.nodes() - 1);
-            let is_expected =
-                scenario.expect.iter().any(|it| it.kind.metric() == Some("no_channel"));
-            if is_sparse && !is_expected && !scenario.protocol.entry.info.sends_only_to_neighbors {
-                let title = format!("{} assumes a complete graph", scenario.protocol_name);
-                let diagnostic = Diagnostic::warning(Code::W204, span, title);
-                let help =
-                    "add `routing: ShortestPath`, or an assertion such as \"no_channel == 0\"";
-                f.report(
-                    diagnostic
-                        .label("messages to non-neighbors are not sent")
-                        .help(help, Vec::new()),
-                );
-            }
-        }
-        Routing::ShortestPath if !crate::overlay::is_strongly_connected(graph) => {
-            let title = "`ShortestPath` needs a path from every node to every other node";
-            let diagnostic = Diagnostic::error(Code::S107, span, title);
-            let help = "add edges, or use `routing: Flooding` and let some nodes be unreachable";
-            f.report(diagnostic.label("this graph is not connected").help(help, Vec::new()));
-        }
-        Routing::ShortestPath | Routing::Flooding { .. } => {}
-    }
 }

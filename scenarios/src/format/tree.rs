@@ -6,23 +6,13 @@
 
 use std::sync::Arc;
 
-use super::{ChannelOverride, FaultValue, NetworkSpec, Scenario, StopConditions, Timing};
+use super::scenario::Parsed;
+use super::{ChannelOverride, FaultValue, NetworkSpec, Scenario, Timing};
 use crate::syntax::resolved::RonValue;
 use crate::syntax::scalars::{to_quoted_ron, to_unquoted_ron};
 
-/// The tree that a scenario was parsed from, and the initial values of its mutable fields.
-#[derive(Debug)]
-pub(crate) struct Parsed {
-    tree: RonValue,
-    seed: u64,
-    stop: StopConditions,
-    timing: Timing,
-    network: NetworkSpec,
-}
-
 impl Scenario {
-    pub(super) fn set_parsed(&mut self, mut tree: RonValue) {
-        tree.remove("found_in");
+    pub(super) fn set_parsed(&mut self, tree: RonValue) {
         self.parsed = Some(Arc::new(Parsed {
             tree,
             seed: self.seed,

@@ -5,7 +5,6 @@ use std::fmt;
 use engine::sim::FaultDuration;
 use kernel::time::SimDuration;
 
-use super::faults::{FaultEnd, FaultInfo, FaultStart};
 use crate::syntax::choices::{OptionParser, options};
 use crate::syntax::diagnostic::{Code, Diagnostic};
 use crate::syntax::fields::Fields;
@@ -378,4 +377,43 @@ fn check_ends_after_start(
             .secondary_label(f.span_of(field), format!("the fault starts at {start}{latest}"));
     }
     f.report(diagnostic);
+}
+
+/// The ways in which a kind of fault can start.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum FaultStart {
+    /// Requires a trigger.
+    OnTrigger,
+    /// Requires a time as its trigger.
+    AtTime,
+    /// Requires a trigger, and starts on all nodes simultaneously. The trigger is a time or an event on any node.
+    Simultaneous,
+    /// Starts on a trigger if one is given, and otherwise at the start of the run.
+    OptionalTrigger,
+    /// Always starts at the start of the run.
+    AtStart,
+}
+
+/// The ways in which a kind of fault can end. An end is either a time in `until` or a duration in `for`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum FaultEnd {
+    /// Requires an end, and can repeat.
+    Required,
+    /// Takes an optional end, and can repeat.
+    Optional,
+    /// Takes an optional end, at which the node restarts.
+    Restart,
+    /// Takes an optional end, at which the partition heals.
+    Heal,
+    /// Never ends.
+    Never,
+}
+
+/// The start and end rules for a kind of fault.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct FaultInfo {
+    /// The ways in which the fault can start.
+    pub start: FaultStart,
+    /// The ways in which the fault can end.
+    pub end: FaultEnd,
 }

@@ -2,9 +2,9 @@
 
 use std::ops::RangeInclusive;
 
-use crate::syntax::units::format_size;
 use engine::sim::Ramp;
 use kernel::id::NodeId;
+use kernel::port_spec::PayloadScope;
 use kernel::random::Delay;
 use kernel::text::Text;
 use kernel::time::SimDuration;
@@ -12,9 +12,7 @@ use kernel::time::SimDuration;
 use super::delay::{DISTRIBUTIONS, delay_distribution};
 use super::entry::ConfiguredProtocol;
 use super::nodes::{NodeSet, nodes};
-use super::scenario::Scenario;
 use super::settings::with_words;
-use super::triggers::TriggerSpec;
 use crate::overlay::duration_from_nanos;
 use crate::syntax::choices::options;
 use crate::syntax::diagnostic::{Code, Diagnostic};
@@ -33,8 +31,12 @@ use crate::syntax::vocabulary::{NOTHING, Vocabulary};
 pub struct WorkloadEntry {
     /// The times at which the operation is requested.
     pub schedule: RequestSchedule,
-    /// Whether repetitions are numbered, which makes each request unique.
+    /// Whether the entry's requests are numbered, which makes them differ from each other.
     pub is_numbered: bool,
+    /// Whether the scenario requests equal payloads, with `numbered: false`.
+    pub repeats_payload: bool,
+    /// The payload as written, if it must differ from those of other entries.
+    pub payload: Option<Text>,
     /// The index of the repetition that a single request stands for, or 0.
     pub repetition: u64,
     /// The nodes that issue the request.
@@ -140,9 +142,8 @@ pub(super) fn parse_workload(
     let mut operations = 0;
     let entry = structure(|f| {
         let schedule = parse_schedule(f);
-        let doc = "Number the repetitions to make each request unique: `hello`, `hello 2` and so on. Requires `every`, `rate` or `clients`.";
-        let is_numbered = !(f.has("every") || f.has("rate") || f.has("clients"))
-            || f.field("numbered", flag().or(true), doc);
+        let doc = "Make each payload unique: `hello 2` for a repetition or another node, and `hello #2` for another entry. With `false`, checkers can only count equal payloads. Default: true.";
+        let is_unique = f.optional("numbered", flag(), doc).unwrap_or(true);
         let doc = "Issue the request that a repeated entry would issue with this number, such as `hello 2`. Requires `at`.";
         let repetition =
             f.has("at").then(|| f.optional("number", integer(1..=u64::MAX), doc)).flatten();
@@ -153,7 +154,7 @@ pub(super) fn parse_workload(
         let stream = f.optional("stream", integer(0..=u64::MAX), doc);
         let doc = "Pad the operation's payload to this size, at most 16MiB. By default, it has the size of its text.";
         let size = f.optional("size", size(), doc);
-        let mut operation_name = None;
+        let (mut operation_name, mut payload, mut scope) = (None, None, PayloadScope::Entry);
         match &mut protocol {
             Some(protocol) if !f.is_describing() => {
                 warn_if_no_node_accepts(f, protocol, &node);
@@ -163,6 +164,12 @@ pub(super) fn parse_workload(
                 if let Some(size) = size.filter(|_| is_valid) {
                     pad_payload(f, protocol.spec.last_payload(), size);
                 }
+                scope = protocol.entry.payload_scope;
+                payload = protocol
+                    .spec
+                    .last_payload()
+                    .filter(|_| is_valid && scope != PayloadScope::Entry)
+                    .cloned();
                 if is_valid && schedule.is_closed_loop() && !protocol.spec.has_response() {
                     let error = Diagnostic::error(
                         Code::S106,
@@ -178,9 +185,13 @@ pub(super) fn parse_workload(
                 f.take("do", notation, OPERATION_DOC);
             }
         }
+        let is_repeated = matches!(schedule, RequestSchedule::Repeated { .. });
         WorkloadEntry {
             schedule,
-            is_numbered,
+            is_numbered: is_unique
+                && (is_repeated || payload.is_some() && scope == PayloadScope::Cluster),
+            repeats_payload: !is_unique && payload.is_some(),
+            payload,
             repetition: repetition.map_or(0, |number| number - 1),
             node,
             text: String::new(),
@@ -459,85 +470,4 @@ fn validate_schedule(
         }
         Some(_) => None,
     }
-}
-
-/// Rejects a workload whose distinct payloads exceed the memory limit, because the checkers keep all of them.
-pub(super) fn check_payload_memory(f: &mut Fields<'_>, scenario: &Scenario) {
-    let mut total = 0_u64;
-    for entry in &scenario.workload {
-        let Some(size) = entry.size else { continue };
-        let payloads = match &entry.schedule {
-            RequestSchedule::Repeated { every, from, until, count, .. } if entry.is_numbered => {
-                let end = until.unwrap_or(scenario.stop.at).min(scenario.stop.at);
-                let periods = |period: &SimDuration| {
-                    end.as_nanos().saturating_sub(from.as_nanos()) / period.as_nanos().max(1)
-                };
-                let nodes = entry.node.size(scenario.nodes);
-                let by_time = match every {
-                    RequestInterval::Period(period) => Some(periods(period).saturating_mul(nodes)),
-                    RequestInterval::Poisson(mean) => Some(periods(mean)),
-                    RequestInterval::Random(_) | RequestInterval::ClosedLoop { .. } => None,
-                };
-                by_time
-                    .into_iter()
-                    .chain(count.map(|it| it.saturating_mul(nodes)))
-                    .min()
-                    .unwrap_or(1)
-            }
-            _ => 1,
-        };
-        total = total.saturating_add(payloads.saturating_mul(size));
-        if total > scenario.stop.memory {
-            let title = format!(
-                "the payloads exceed `stop.memory`, which is {}",
-                format_size(scenario.stop.memory)
-            );
-            let diagnostic = Diagnostic::error(Code::S105, entry.span, title)
-                .label(format!("about {payloads} payloads of {}", format_size(size)));
-            return f.report(
-                diagnostic
-                    .help("use fewer or smaller payloads, or raise `stop.memory`", Vec::new()),
-            );
-        }
-    }
-}
-
-/// Warns about workload entries and faults that are scheduled after the run ends.
-pub(super) fn warn_if_after_stop(f: &mut Fields<'_>, scenario: &Scenario, stop: SourceSpan) {
-    let end = scenario.stop.at;
-    let line = f.cx.sources.position(stop).0;
-    let has_stop_field = f.has("stop");
-    let warning = |subject: &str, start_time: SimDuration, span: SourceSpan| {
-        let line_suffix = if has_stop_field && stop.source == span.source {
-            format!(" (line {line})")
-        } else {
-            String::new()
-        };
-        let title = format!("{subject} at {start_time}, but the run stops at {end}{line_suffix}");
-        let diagnostic = Diagnostic::warning(Code::W201, span, title).label("too late");
-        if has_stop_field {
-            diagnostic.secondary_label(stop, format!("the run stops at {end}"))
-        } else {
-            diagnostic
-        }
-    };
-    let mut warnings = Vec::new();
-    for entry in &scenario.workload {
-        let (RequestSchedule::Once { at: begin } | RequestSchedule::Repeated { from: begin, .. }) =
-            entry.schedule;
-        if begin > end {
-            warnings.push(warning("this workload entry never runs: it starts", begin, entry.span));
-        }
-    }
-    for fault in &scenario.faults {
-        let begin = match &fault.trigger {
-            Some(TriggerSpec::At(begin) | TriggerSpec::Between(begin, _)) => *begin,
-            Some(TriggerSpec::When(_)) | None => continue,
-        };
-        if begin > end {
-            let subject = format!("this fault never fires: {}", fault.kind.display_name());
-            warnings.push(warning(&subject, begin, fault.span));
-        }
-    }
-    warnings.into_iter().for_each(|diagnostic| f.report(diagnostic));
 }

@@ -116,6 +116,11 @@ impl LabeledValues for Metrics {
         MetricValue::Integer(self.virtual_time_ns).to_f64() / 1e9
     }
 
+    fn started(&self, metric: &str, label: &str) -> Option<f64> {
+        let totals = self.totals(&format!("{metric}({label})"))?;
+        Some(MetricValue::Integer(totals.ratio.1 + totals.open + totals.abandoned.count()).to_f64())
+    }
+
     fn value(&self, metric: &str, label: &str) -> Option<f64> {
         self.get(&format!("{metric}({label})")).map(MetricValue::to_f64)
     }

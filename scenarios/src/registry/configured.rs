@@ -21,13 +21,48 @@ use crate::engine_builder::{Experiment, assemble_engine};
 use crate::protocol_spec::RunnableSpec;
 use crate::syntax::fields::Fields;
 
+/// The kind of code in the nodes. Each tool converts it into its own policy, in one table.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum NodeKind {
+    /// State machines whose states can be copied and compared.
+    Native,
+    /// Third-party state machines in this process.
+    Hosted,
+    /// Processes that exchange their messages through the simulator.
+    Program,
+    /// Unmodified servers, of which only the operations and logs are meaningful.
+    BlackBox,
+    /// Processes that run in real time.
+    RealTime,
+}
+
+impl NodeKind {
+    const fn of(entry: &RegistryEntry, hosting: &Hosting) -> NodeKind {
+        match &hosting.program {
+            Some(program) if !program.is_reproducible => NodeKind::RealTime,
+            _ if entry.info.is_black_box => NodeKind::BlackBox,
+            Some(_) => NodeKind::Program,
+            None if entry.is_opaque => NodeKind::Hosted,
+            None => NodeKind::Native,
+        }
+    }
+
+    /// Returns whether two runs with the same seed are expected to be identical.
+    #[must_use]
+    pub const fn is_reproducible(self) -> bool {
+        !matches!(self, NodeKind::RealTime)
+    }
+}
+
 /// A protocol with parsed settings. It also stores the requests of the workload.
 pub struct ConfiguredProtocol {
     /// The facts that do not depend on the settings.
     pub entry: RegistryEntry,
     /// The roles of the nodes.
     pub roles: Roles,
-    /// The third-party code that the nodes run.
+    /// The kind of code in the nodes.
+    pub nodes: NodeKind,
+    /// The program or interposer of the third-party code. Decisions depend on `nodes` instead.
     pub hosting: Hosting,
     /// The facts that the metrics depend on.
     pub instrumentation: Instrumentation,
@@ -38,10 +73,12 @@ pub struct ConfiguredProtocol {
 impl ConfiguredProtocol {
     pub(super) fn new<R: RunnableSpec>(entry: RegistryEntry, reader: &mut dyn Reader) -> Self {
         let spec = R::read(reader);
+        let hosting = spec.hosting();
         ConfiguredProtocol {
+            nodes: NodeKind::of(&entry, &hosting),
             entry,
             roles: spec.roles(),
-            hosting: spec.hosting(),
+            hosting,
             instrumentation: spec.instrumentation(),
             spec: Box::new(TypedSpec { spec, requests: Vec::new() }),
             permit: None,

@@ -39,7 +39,7 @@ pub struct RegistryEntry {
     /// The marks that the protocol declares.
     pub marks: &'static [MarkInfo],
     /// Whether the state of a node is opaque, so that it cannot be measured or compared.
-    pub is_opaque: bool,
+    pub(super) is_opaque: bool,
     /// Returns the text of an encoded indication, or `None` if it cannot be decoded.
     pub describe_indication: fn(&[u8]) -> Option<String>,
     /// Checks a recorded history. Returns a verdict for each property, followed by one for each metric.
@@ -49,6 +49,7 @@ pub struct RegistryEntry {
     pub(crate) decode_span: Option<SpanDecoder>,
     pub(crate) operations: &'static Choices,
     pub(crate) displays_operations: bool,
+    pub(crate) payload_scope: kernel::port_spec::PayloadScope,
     port_guarantees: fn(&str) -> bool,
     own_message_kinds: fn() -> Option<Vec<&'static str>>,
     configure: fn(RegistryEntry, &mut dyn Reader) -> ConfiguredProtocol,
@@ -80,6 +81,7 @@ impl RegistryEntry {
                 }
             },
             displays_operations: R::Port::DISPLAYS_OPERATIONS,
+            payload_scope: R::Port::PAYLOAD_SCOPE,
             port_guarantees: R::Port::guarantees,
             own_message_kinds: message_kinds::<R::Message>,
             configure: ConfiguredProtocol::new::<R>,

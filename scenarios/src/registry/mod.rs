@@ -11,7 +11,7 @@ use crate::library::LibraryFile;
 use crate::metrics;
 use crate::protocol_spec::{LinkRequirement, ProtocolSpec};
 
-pub use configured::ConfiguredProtocol;
+pub use configured::{ConfiguredProtocol, NodeKind};
 pub use entry::RegistryEntry;
 
 /// The protocols that scenarios can use.

@@ -50,6 +50,7 @@ pub(super) fn merge_parts(
     run: &DistributedRun,
     monitors: &MonitorConfig,
 ) -> SimOutcome {
+    let _names = scenario.names.enter();
     let (parts, stop_reason, idle_since) = (&run.parts, run.stop_reason, run.idle_since);
     let traces: Vec<Trace> =
         parts.iter().map(|part| part.outcome.trace.clone().unwrap_or_default()).collect();
@@ -128,6 +129,7 @@ pub(super) fn merge_parts(
         in_flight: 0,
         gauges: Vec::new(),
         last_repair: last_repair.map(|end_time| FaultRepair { at: end_time, fault: None }),
+        blocked_client: parts.iter().filter_map(|it| it.outcome.blocked_client).max(),
         state_bytes: 0,
         trace: Some(trace),
     };

@@ -9,7 +9,7 @@ use kernel::time::SimTime;
 use super::execute::cluster::RecordingOptions;
 use super::execute::{Probes, Variation, execute};
 use super::plan;
-use super::playback::Playback;
+use super::playback::{Capture, Playback};
 use crate::format::Scenario;
 
 /// Runs a scenario and records `length` consecutive events, of which half precede `center` if possible. The trace
@@ -38,9 +38,14 @@ pub fn excerpt(scenario: &Scenario, center: SimTime, length: usize) -> Playback 
     }
     trace.events.sort_by_key(|it| it.id);
     trace.events.dedup_by_key(|it| it.id);
-    let mut playback = Playback { trace, window: Some(window), fingerprint, ..Playback::default() };
-    playback.add_overview(scenario);
-    playback
+    // The window is known only now, so the rest takes a second pass.
+    let mut capture = Capture::new(
+        scenario,
+        Playback { trace, window: Some(window), ..Playback::default() },
+        false,
+    );
+    capture.run(None);
+    Playback { fingerprint, ..capture.playback }
 }
 
 /// Each event is stored with its text, because a string ID is valid only within its chunk.

@@ -15,13 +15,14 @@ mod judge;
 mod limitations;
 mod plan;
 mod playback;
-mod spans;
+mod policy;
 mod step;
 mod uncertainty;
 
 use engine::sim::SimOutcome;
 use engine::trace::TraceSink;
 pub use kernel::time::format_instant;
+use policy::Policy;
 
 pub use crate::engine_builder::{EncodedObservation, Keys, RecordedObservation, SharedHistory};
 use crate::format::{Scenario, TraceLevel as Level};
@@ -39,6 +40,7 @@ pub use execute::{
 pub(crate) use execute::{CheckSelection, FaultSelection, Variation, Weakening, explore_engine};
 use execute::{Execution, Executor, Probes, RECORDED_FULL_MAX, RECORDED_MAX, execute};
 pub use jepsen::{jepsen_history, record_history};
+pub(crate) use judge::decide;
 pub use judge::{
     AssertionResult, AssertionStatus, Doubt, Run, RunDivergence, TooManyFaulty, Verdict,
 };
@@ -84,7 +86,7 @@ pub fn evaluate(scenario: &Scenario, options: RunOptions) -> Run {
 ///
 /// If the run is nondeterministic, the first differing event is not reported, because that requires a trace in memory.
 pub fn evaluate_into(scenario: &Scenario, options: RunOptions, sink: &mut dyn TraceSink) -> Run {
-    if scenario.protocol.hosting.is_reproducible() {
+    if Policy::of(scenario).can_repeat {
         return options.evaluate(scenario, Some(sink));
     }
     // A run that cannot be repeated is recorded in memory, so that its violations can be explained.
@@ -132,11 +134,11 @@ impl RunOptions {
         let execution = execute(scenario, &variation, probes);
         let faults = describe_faults(scenario, &execution.outcome);
         let run = Run { faults, ..judge(scenario, execution) };
-        self.conclude(scenario, &variation, recording, run)
+        self.conclude(scenario, recording, run)
     }
 
     fn recording(&self, scenario: &Scenario, has_sink: bool) -> Option<RecordingOptions> {
-        let is_full = self.record_all || !scenario.protocol.hosting.is_reproducible();
+        let is_full = self.record_all || !Policy::of(scenario).can_repeat;
         let (details, limit, is_unlimited) =
             match if is_full { Level::Full } else { scenario.trace } {
                 Level::Off | Level::Summary if !self.record => return None,
@@ -148,19 +150,18 @@ impl RunOptions {
         Some(RecordingOptions { details, limit: if is_unlimited { usize::MAX } else { limit } })
     }
 
-    /// Completes the verdict with the checks that need further executions.
+    /// Completes the verdict with the checks that the options request.
     fn conclude(
         &self,
         scenario: &Scenario,
-        variation: &Variation,
         recording: Option<RecordingOptions>,
         mut run: Run,
     ) -> Run {
-        if scenario.protocol.hosting.is_reproducible() && run.hosting_error().is_none() {
-            diagnose::drain::decide(scenario, variation, &mut run);
-            if self.check_determinism {
-                run.divergence = diagnose::find_divergence(scenario, recording, &run);
-            }
+        if self.check_determinism
+            && Policy::of(scenario).can_repeat
+            && run.hosting_error().is_none()
+        {
+            run.divergence = diagnose::find_divergence(scenario, recording, &run);
         }
         if run.divergence.is_some() {
             run.verdict = Verdict::Nondeterministic;
@@ -225,6 +226,6 @@ impl Replications {
             ..recording.map(Probes::recording).unwrap_or_default()
         };
         let run = judge(scenario, executor.execute(scenario, variation, probes));
-        options.conclude(scenario, variation, recording, run)
+        options.conclude(scenario, recording, run)
     }
 }

@@ -5,6 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::run::policy::Policy;
 use engine::sim::{AnyEngine, PropertyVerdict};
 use engine::trace::Trace;
 use kernel::id::NodeId;
@@ -13,10 +14,12 @@ use kernel::property;
 use kernel::protocol::StateSummary;
 use kernel::time::{Moment, SimTime};
 
+use super::execute::cluster::RecordingOptions;
 use super::execute::cluster::property_assertions;
-use super::execute::{FULL_RECORDING, Probes, Variation, catch_panic, drive, execute};
+use super::execute::{CheckSelection, Inspector, TimeSeries};
+use super::execute::{FULL_RECORDING, Probes, Variation, drive, execute};
 use super::judge::AssertionStatus;
-use super::spans::capture_spans;
+use crate::engine_builder::{EncodedObservation, RecordedObservation};
 use crate::format::Scenario;
 
 /// States are captured only if the run has at most this many events. For longer runs, the playback contains only the
@@ -48,6 +51,8 @@ pub struct Playback {
     pub summaries: Vec<(u64, NodeId, StateSummary, SimTime)>,
     /// The spans of the requests that ended within the trace, each with its node and its end.
     pub spans: Vec<(NodeId, Moment, RequestSpan)>,
+    /// The metrics over time, if the scenario has any in `measure`.
+    pub time_series: TimeSeries,
     /// The period in which the trace is complete, if it is an excerpt of a long run.
     pub window: Option<[SimTime; 2]>,
 }
@@ -74,20 +79,18 @@ pub struct StateChange {
     pub text: String,
 }
 
-/// Reruns a scenario and captures its playback data, except states and statuses. Returns `None` if the trace does not fit in memory, or if
-/// the run cannot be repeated.
+/// Reruns a scenario once and captures its playback data. If `events`, the length of the run, is given and small enough, that
+/// includes the states and statuses. Returns `None` if the trace does not fit in memory, or if the run cannot be repeated.
 #[must_use]
-pub fn playback(scenario: &Scenario) -> Option<Playback> {
-    if !scenario.protocol.hosting.is_reproducible() {
+pub fn playback(scenario: &Scenario, events: Option<u64>) -> Option<Playback> {
+    if !Policy::of(scenario).can_repeat {
         return None;
     }
-    let outcome =
-        execute(scenario, &Variation::default().unchecked(), Probes::recording(FULL_RECORDING))
-            .outcome;
-    let trace = outcome.trace.filter(|trace| trace.unrecorded_events == 0)?;
-    let mut playback = Playback { trace, fingerprint: outcome.fingerprint, ..Playback::default() };
-    playback.add_overview(scenario);
-    Some(playback)
+    let has_states = events
+        .is_some_and(|it| it <= EVENTS_MAX && it * u64::from(scenario.nodes) <= NODE_CHECKS_MAX);
+    let mut capture = Capture::new(scenario, Playback::default(), has_states);
+    let trace = capture.run(Some(FULL_RECORDING)).filter(|it| it.unrecorded_events == 0)?;
+    Some(Playback { trace, ..capture.playback })
 }
 
 /// Returns the state of `node` before and after the step that the event `input` starts, and the status of each property
@@ -116,111 +119,142 @@ pub fn inspect(
     .ok()
 }
 
-impl Playback {
-    /// Adds the states and statuses, unless the run is too long.
-    #[must_use]
-    pub fn with_states(mut self, scenario: &Scenario) -> Playback {
-        let events = self.trace.events.len() as u64;
-        if self.window.is_none()
-            && events <= EVENTS_MAX
-            && events * u64::from(scenario.nodes) <= NODE_CHECKS_MAX
-        {
-            let _ = drive(scenario, |engine| self.capture_changes(scenario, engine));
-        }
-        self
-    }
+/// A probe that fills a [`Playback`].
+pub(super) struct Capture<'a> {
+    scenario: &'a Scenario,
+    pub(super) playback: Playback,
+    /// The event after which this inspection was due, and the last event of the previous one.
+    target: u64,
+    previous: u64,
+    summaries: Vec<StateSummary>,
+    states: BTreeMap<NodeId, String>,
+    statuses: BTreeMap<usize, AssertionStatus>,
+    /// The remaining space for states. States and statuses are not captured if it is 0.
+    state_bytes: usize,
+    /// The spans of each request.
+    requests: BTreeMap<String, Vec<(NodeId, Moment, RequestSpan)>>,
+}
 
-    /// Adds the summaries and the spans.
-    pub(super) fn add_overview(&mut self, scenario: &Scenario) {
-        if scenario.protocol.hosting.program.is_none() {
-            // If the protocol panics, keep the changes captured before the panic.
-            let _ = drive(scenario, |engine| self.capture_summaries(scenario, engine));
-            self.spans = capture_spans(scenario, self.window);
-        }
-    }
-
-    /// Reruns the scenario one event at a time and captures the changes of states and statuses.
-    fn capture_changes(&mut self, scenario: &Scenario, engine: &mut AnyEngine<'_>) {
-        let indices = property_assertions(scenario).map(|(index, ..)| index);
-        let assertions: Vec<&String> = indices.map(|index| &scenario.expect[index].text).collect();
-        let mut last_statuses = vec![None; assertions.len()];
-        let mut last_states: BTreeMap<NodeId, String> = BTreeMap::new();
-        let (mut event, mut previous, mut bytes_left) = (0, 0, STATE_BYTES_MAX);
-        loop {
-            // If the protocol panics, keep the changes captured before the panic.
-            let is_running = catch_panic(engine, |engine| engine.run_to(event));
-            let now = engine.position().event;
-            for node in self.active_nodes(scenario, previous, now) {
-                let text = engine.format_state(node);
-                if last_states.get(&node) != Some(&text) {
-                    bytes_left = bytes_left.saturating_sub(text.len());
-                    last_states.insert(node, text.clone());
-                    self.states.push(StateChange { event, node, text });
-                }
-            }
-            for ((verdict, assertion), last_status) in
-                engine.verdicts().iter().zip(&assertions).zip(&mut last_statuses)
-            {
-                let status = status(verdict);
-                if last_status.replace(status) != Some(status) {
-                    let assertion = (*assertion).clone();
-                    self.statuses.push(StatusChange { event, assertion, status });
-                }
-            }
-            // Describing an opaque state runs third-party code, which may have changed the run.
-            if matches!(is_running, Ok(false)) && engine.run().fingerprint != self.fingerprint {
-                (self.states, self.statuses) = Default::default();
-            }
-            if !matches!(is_running, Ok(true)) || bytes_left == 0 {
-                return;
-            }
-            // A step is atomic: the engine has also executed the immediate effects of the event.
-            (event, previous) = (now + 1, now);
+impl<'a> Capture<'a> {
+    /// Creates a probe that adds to an empty playback, or to the trace of an excerpt.
+    pub(super) fn new(scenario: &'a Scenario, playback: Playback, has_states: bool) -> Capture<'a> {
+        Capture {
+            scenario,
+            playback,
+            target: 0,
+            previous: 0,
+            summaries: vec![StateSummary::default(); scenario.nodes as usize],
+            states: BTreeMap::new(),
+            statuses: BTreeMap::new(),
+            state_bytes: if has_states { STATE_BYTES_MAX } else { 0 },
+            requests: BTreeMap::new(),
         }
     }
 
-    /// Reruns the scenario and captures the summaries, which unlike whole states are cheap enough for a long run.
-    fn capture_summaries(&mut self, scenario: &Scenario, engine: &mut AnyEngine<'_>) {
-        let mut last = vec![StateSummary::default(); scenario.nodes as usize];
-        let total = self.trace.events.last().map_or(0, |it| it.id);
-        let stride = (total / PHASE_SAMPLES).max(scenario.nodes.into());
-        let (mut target, mut previous, mut is_running) = (0, 0, true);
-        while is_running {
-            is_running = engine.run_to(target);
-            let now = engine.position();
-            let is_sample = target > previous + 1;
-            let mut has_summary = false;
-            for node in self.active_nodes(scenario, if is_sample { 0 } else { previous }, now.event)
-            {
-                let summary = engine.state_summary(node);
-                has_summary |= summary.is_some();
-                let mut summary = summary.unwrap_or_default();
-                if let Some((end, _)) = summary.detail.char_indices().nth(DETAIL_CHARS_MAX) {
-                    summary.detail.replace_range(end.., "…");
-                }
-                if summary != last[node.index()] {
-                    last[node.index()] = summary.clone();
-                    self.summaries.push((target, node, summary, now.at));
-                }
-            }
-            // Most protocols have no summaries, which is not worth a rerun of a long run.
-            is_running &= has_summary || target > 0 || self.window.is_none();
-            let events = &self.trace.events;
-            let recorded = events.get(events.partition_point(|it| it.id <= now.event));
-            (target, previous) =
-                (recorded.map_or(u64::MAX, |it| it.id).min(now.event + stride), now.event);
+    /// Executes the scenario with this probe, and returns the trace if one is recorded.
+    pub(super) fn run(&mut self, recording: Option<RecordingOptions>) -> Option<Trace> {
+        let scenario = self.scenario;
+        let properties = property_assertions(scenario).filter(|_| self.state_bytes > 0);
+        let checks = CheckSelection::only(
+            properties.map(|(index, ..)| scenario.expect[index].kind.subject()),
+        );
+        let trace = recording.map(|it| (it, None));
+        let probes = Probes {
+            trace,
+            time_series: !scenario.measure.is_empty(),
+            inspector: Some(self),
+            ..Probes::default()
+        };
+        let execution = execute(scenario, &Variation { checks, ..Variation::default() }, probes);
+        let requests = std::mem::take(&mut self.requests).into_values();
+        self.playback.spans = requests
+            .filter(|spans| spans.iter().any(|it| it.2.parent.is_none()))
+            .flatten()
+            .collect();
+        (self.playback.fingerprint, self.playback.time_series) =
+            (execution.outcome.fingerprint, execution.time_series);
+        execution.outcome.trace
+    }
+
+    /// Keeps the spans of the requests that end within the window. A server can finish long after its client has timed out.
+    fn capture_span(&mut self, record: RecordedObservation) -> Option<()> {
+        let EncodedObservation::Indicated(node, bytes) = record.observation else { return None };
+        let span = self.scenario.protocol.entry.decode_span?(&bytes)?;
+        let is_outside = |[from, until]: [SimTime; 2]| !(from..=until).contains(&record.moment.at);
+        if span.parent.is_none() && self.playback.window.is_some_and(is_outside) {
+            self.requests.remove(&span.request);
+        } else {
+            self.requests.entry(span.request.clone()).or_default().push((
+                node,
+                record.moment,
+                span,
+            ));
+        }
+        Some(())
+    }
+
+    fn capture_summary(&mut self, engine: &AnyEngine<'_>, node: NodeId) {
+        let mut summary = engine.state_summary(node).unwrap_or_default();
+        if let Some((end, _)) = summary.detail.char_indices().nth(DETAIL_CHARS_MAX) {
+            summary.detail.replace_range(end.., "…");
+        }
+        if summary != self.summaries[node.index()] {
+            self.summaries[node.index()] = summary.clone();
+            self.playback.summaries.push((self.target, node, summary, engine.position().at));
         }
     }
 
-    /// Returns the nodes that have an event in the range `previous + 1..=now`. Returns all nodes if `previous` is 0.
-    fn active_nodes(&self, scenario: &Scenario, previous: u64, now: u64) -> BTreeSet<NodeId> {
-        if previous == 0 {
-            return (0..scenario.nodes).map(NodeId).collect();
+    fn capture_states(&mut self, engine: &AnyEngine<'_>, nodes: BTreeSet<NodeId>) {
+        let event = self.target;
+        for node in nodes {
+            let text = engine.format_state(node);
+            if self.states.get(&node) != Some(&text) {
+                self.state_bytes = self.state_bytes.saturating_sub(text.len());
+                self.states.insert(node, text.clone());
+                self.playback.states.push(StateChange { event, node, text });
+            }
         }
-        let events = &self.trace.events;
-        let first = events.partition_point(|event| event.id <= previous);
-        let new_events = events[first..].iter().take_while(|event| event.id <= now);
-        new_events.map(|event| event.node).filter(|node| *node != NodeId::ALL).collect()
+        for ((index, ..), verdict) in property_assertions(self.scenario).zip(engine.verdicts()) {
+            let status = status(&verdict);
+            if self.statuses.insert(index, status) != Some(status) {
+                let assertion = self.scenario.expect[index].text.clone();
+                self.playback.statuses.push(StatusChange { event, assertion, status });
+            }
+        }
+    }
+}
+
+impl Inspector for Capture<'_> {
+    fn inspect(
+        &mut self,
+        engine: &mut AnyEngine<'_>,
+        observations: Vec<RecordedObservation>,
+    ) -> u64 {
+        observations.into_iter().for_each(|it| _ = self.capture_span(it));
+        let (now, excerpt) = (engine.position().event, &self.playback.trace.events);
+        // A step is atomic: the engine has also executed the immediate effects of the event. Outside an excerpt, it is sampled.
+        let next = excerpt.last().map_or(now + 1, |last| {
+            let stride = (last.id / PHASE_SAMPLES).max(self.scenario.nodes.into());
+            let recorded = excerpt.get(excerpt.partition_point(|it| it.id <= now));
+            recorded.map_or(u64::MAX, |it| it.id).min(now + stride)
+        });
+        let nodes: BTreeSet<NodeId> = if self.previous == 0 || self.target > self.previous + 1 {
+            (0..self.scenario.nodes).map(NodeId).collect()
+        } else {
+            let events = if excerpt.is_empty() { engine.recorded_events() } else { excerpt };
+            let new = events[events.partition_point(|it| it.id <= self.previous)..]
+                .iter()
+                .take_while(|it| it.id <= now);
+            new.map(|it| it.node).filter(|node| *node != NodeId::ALL).collect()
+        };
+        if Policy::of(self.scenario).has_state_machines {
+            nodes.iter().for_each(|node| self.capture_summary(engine, *node));
+        }
+        if self.state_bytes > 0 {
+            self.capture_states(engine, nodes);
+        }
+        (self.target, self.previous) = (next, now);
+        next
     }
 }
 

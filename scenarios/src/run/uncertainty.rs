@@ -6,7 +6,7 @@ use kernel::time::{SimDuration, SimTime};
 
 use super::distributed::{DistributedRun, merge_parts};
 use super::execute::cluster::{checks_and_metrics, property_assertions};
-use super::judge::{self, AssertionResult, AssertionStatus, Run, Verdict};
+use super::judge::{self, AssertionResult, AssertionStatus, Doubt, Run, Verdict};
 use crate::format::{Assertion, AssertionKind, Scenario, Threshold};
 
 /// The offset that is tried if the uncertainty has no bound.
@@ -52,19 +52,19 @@ impl DistributedRun {
                 (AssertionKind::Always { .. }, AssertionStatus::Violated) if verdict.is_some() => {
                     self.shifted_outcomes(scenario, offset).any(|it| !is_violated(&it))
                 }
-                (AssertionKind::Metric { expr, bound: Threshold::Time(bound), .. }, _) => {
-                    let value = metrics.evaluate(expr);
-                    let [low, high] = extremes(*bound).map(judge::nanos);
-                    value.is_some_and(|value| (low..=high).contains(&value.to_f64()))
-                }
+                (
+                    AssertionKind::Metric {
+                        expr, comparison, bound: Threshold::Time(bound), ..
+                    },
+                    _,
+                ) => metrics.evaluate(expr).is_some_and(|value| {
+                    let ends = [-1.0, 1.0].map(|sign| value.to_f64() + sign * judge::nanos(offset));
+                    judge::decide(*comparison, ends, judge::nanos(*bound)).is_none()
+                }),
                 _ => false,
             };
             if is_uncertain {
-                let reason = match uncertainty {
-                    Some(it) => format!("the nodes' clocks may differ by {}", it.rounded()),
-                    None => "the nodes' clocks are not synchronized".to_owned(),
-                };
-                make_undecided(result, &reason);
+                make_undecided(result, Doubt::Clocks(uncertainty));
             }
         }
         update_verdict(scenario, run);
@@ -88,7 +88,7 @@ impl DistributedRun {
                 && !matches!(assertion.kind, AssertionKind::Always { .. })
                 && !is_violated(&prefix, verdict)
             {
-                make_undecided(result, "a node may have been stopped before the system was idle");
+                make_undecided(result, Doubt::Interrupted);
             }
         }
         update_verdict(scenario, run);
@@ -132,9 +132,10 @@ fn is_violated(outcome: &SimOutcome, verdict: Option<usize>) -> bool {
     verdict.is_some_and(|it| matches!(outcome.verdicts[it].result, CheckResult::Violated(_)))
 }
 
-fn make_undecided(result: &mut AssertionResult, reason: &str) {
+fn make_undecided(result: &mut AssertionResult, doubt: Doubt) {
     result.status = AssertionStatus::Pending;
-    result.detail = format!("undecided, because {reason}");
+    result.detail = format!("undecided, because {doubt}");
+    result.doubt = Some(doubt);
     (result.violation, result.detected_at, result.slowest) = (None, None, None);
     result.explanation.clear();
 }

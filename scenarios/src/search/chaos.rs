@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use super::policy::Policy;
 use base::link::tcp::Segment;
 use engine::sim::FaultDuration;
 use kernel::message_kinds::message_kinds;
@@ -119,7 +120,7 @@ impl Chaos {
             || counters.writes > 0;
         let loses_messages_at_restart = scenario.links.is_tcp()
             && scenario.protocol.entry.required_links != LinkGuarantee::FairLoss;
-        let is_black_box = scenario.protocol.entry.info.is_black_box;
+        let is_black_box = Policy::of(scenario).uses_only_timed_faults;
         let skip_reason = |family: FaultFamily| match family {
             FaultFamily::TargetedDelays | FaultFamily::Byzantine if is_black_box => {
                 Some("the protocol's messages are opaque")
@@ -172,7 +173,7 @@ impl Chaos {
         let sends_max = profile.sends_max();
         let (mut timers, messages) = profile.into_timers_and_messages();
         // The timers of a program include those of its runtime and its clients, so they reveal no time scale.
-        if scenario.protocol.hosting.program.is_some() {
+        if Policy::of(scenario).has_processes {
             timers.clear();
         }
         let horizon = SimDuration::from_nanos(baseline.metrics.virtual_time_ns.max(1_000_000));
@@ -192,7 +193,9 @@ impl Chaos {
         let baseline_kinds: Vec<&str> = counters.kinds.iter().map(|(kind, _)| kind).collect();
         let mut kinds = scenario.protocol.entry.message_kinds();
         // Triggers on the segments of TCP would be wasted in a scenario that has no connections.
-        if let Some(kinds) = kinds.as_mut().filter(|_| !baseline_kinds.contains(&"Syn")) {
+        if let Some(kinds) =
+            kinds.as_mut().filter(|_| !baseline_kinds.contains(&Segment::<()>::opening_kind()))
+        {
             let segments = message_kinds::<Segment<()>>().unwrap_or_default();
             kinds.retain(|kind| !segments.contains(kind) || baseline_kinds.contains(kind));
         }

@@ -5,6 +5,7 @@
 
 use std::collections::BTreeSet;
 
+use super::policy::Policy;
 use kernel::time::SimDuration;
 
 use super::failure::Failure;
@@ -21,11 +22,7 @@ pub(super) struct Constraints {
     /// Whether timers may fire late: either the protocol guarantees the property regardless of timing, or the original
     /// scenario already delays timers.
     pub(super) allows_late_timers: bool,
-    /// Whether an explicit list of deliveries is abandoned if it stays long. The ticks of a hosted protocol cannot be
-    /// removed, so neither can most of its heartbeats, and the faults are then a better description of the failure.
-    pub(super) limits_delivery_lists: bool,
-    /// Whether only the faults are reduced. In a black box, any other change alters the timing of the whole run.
-    pub(super) reduces_only_faults: bool,
+    pub(super) policy: Policy,
     /// Whether the original run exceeded the protocol's fault tolerance.
     allows_too_many_faulty: bool,
     /// Whether the property is guaranteed only in fault-free runs, and the original run was one.
@@ -61,8 +58,7 @@ impl Constraints {
         let relies_on_timing = is_fault_free_only || TIMING_FAMILIES.into_iter().any(is_excluded);
         Constraints {
             allows_late_timers: !relies_on_timing || delays_timers(scenario),
-            limits_delivery_lists: protocol.entry.is_opaque,
-            reduces_only_faults: protocol.entry.info.is_black_box,
+            policy: Policy::of(scenario),
             allows_too_many_faulty: run.too_many_faulty.is_some(),
             requires_fault_free_run: is_fault_free_only && is_fault_free(run),
             marks: run.marks.keys().copied().collect(),

@@ -449,6 +449,5 @@ fn confirm(
         original_failure: failure.clone(),
         failure,
         tree: tree.without_defaults(),
-        original: tree,
     })
 }

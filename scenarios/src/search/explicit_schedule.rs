@@ -98,7 +98,7 @@ impl Shrinker<'_> {
     }
 
     pub(super) fn is_too_long_to_list(&mut self, tree: &RonValue) -> bool {
-        self.constraints.limits_delivery_lists
+        self.constraints.policy.limits_delivery_lists
             && self.count_deliveries(tree) > Some(LISTED_DELIVERIES_MAX)
     }
 

@@ -3,6 +3,7 @@
 //! Lost and delayed messages have no class. A protocol cannot distinguish a partition from a pause or from random loss, so
 //! one bug usually has all of these causes.
 
+use super::policy::Policy;
 use super::{Failure, FailureKind};
 use crate::format::Scenario;
 use crate::run::{CheckSelection, FaultClass, FaultSelection, Run, Trials, Variation, Weakening};
@@ -59,7 +60,7 @@ fn classes_in(scenario: &Scenario, run: &Run) -> Vec<FaultClass> {
 pub(super) fn fails_for_same_reason(scenario: &Scenario, run: &Run, failure: &Failure) -> bool {
     // Any fault changes the timing of a black box, so its failure can appear to need more than it does.
     if failure.needs.is_empty()
-        || scenario.protocol.entry.info.is_black_box
+        || Policy::of(scenario).uses_only_timed_faults
         || !failure.occurs_in(run)
     {
         return failure.occurs_in(run);

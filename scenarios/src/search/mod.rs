@@ -17,6 +17,7 @@ mod failure;
 mod fault_class;
 mod generate;
 mod perturbation;
+mod policy;
 mod reductions;
 mod remove_node;
 mod report;
@@ -33,9 +34,7 @@ mod timed_faults;
 
 use std::path::Path;
 
-use serde::{Deserialize, Serialize};
-
-use crate::format::{AssertionClass, AssertionKind};
+use crate::format::AssertionClass;
 use crate::format::{Overrides, RegistryEntry, Scenario, Sources, Trust, read, read_tree};
 use crate::run::Verdict;
 use crate::run::{AssertionResult, AssertionStatus, Run};
@@ -52,15 +51,12 @@ pub use runner::{Search, Trial};
 pub use seeds::SearchSeeds;
 pub use shrink::{MinimizedScenario, ProgressCallback, shrink, shrink_to_smallest};
 
-/// The reason why a saved failure does not apply to the current scenario.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum SkipReason {
-    /// The user edited this field, which the search had replaced.
-    Edited(String),
-    /// The scenario does not assert the property or metric that failed.
-    NotAsserted,
-    /// The changes make the edited scenario invalid, for example because a fault targets a node that was removed.
+/// The reason why a saved failure could not be replayed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ReplayError {
+    /// The file is not a valid scenario.
+    Invalid,
+    /// Its faults, requests or assertion do not fit the current scenario, for example because a message kind was removed.
     Incompatible,
 }
 
@@ -78,54 +74,43 @@ pub struct ScenarioLoader<'s> {
 }
 
 impl ScenarioLoader<'_> {
-    /// Applies the changes of a saved failure to the `current` scenario, which may contain a fix, and runs the result.
-    /// `text` is the content of the file at `path`. Returns `None` if the file is invalid.
+    /// Runs the faults and workload of a saved failure against the `current` scenario, which may contain a fix. `text` is the
+    /// content of the file at `path`. That file may come from someone else, so it never supplies the protocol.
     ///
-    /// The file may come from someone else, so it never supplies the protocol. It is invalid if it changes a setting
-    /// that a search does not sample.
-    #[must_use]
+    /// # Errors
+    /// Fails if there is no such run.
     pub fn rerun_saved_failure(
         &self,
         current: &Scenario,
         path: &str,
         text: String,
-    ) -> Option<Result<Verdict, SkipReason>> {
+    ) -> Result<Verdict, ReplayError> {
         let received = ScenarioLoader { trust: Trust::Received, ..*self };
-        let saved = received.parse(path, text)?;
+        let saved = received.parse(path, text).ok_or(ReplayError::Invalid)?;
         // The tree can refer to files from both locations.
         let directory =
             Path::new(self.path).parent().filter(|it| it.is_dir()).unwrap_or(Path::new("."));
-        let mut tree = match saved.applied_to(current) {
-            Ok(tree) => tree.map_file_names(&|file| file.path_from(directory)),
-            Err(field) => return Some(Err(SkipReason::Edited(field.to_owned()))),
-        };
+        let mut tree = saved.applied_to(current);
+        settings::copy_sampled(&saved, current, &mut tree);
+        let mut tree = tree.map_file_names(&|file| file.path_from(directory));
         let scenario = received.read(&tree).or_else(|| {
             // A fix can require more nodes than the minimized scenario has.
             tree.set("nodes", RonValue::Leaf(current.nodes.to_string()));
             received.read(&tree)
         });
-        let Some(mut scenario) = scenario else {
-            return Some(Err(SkipReason::Incompatible));
-        };
-        if !scenario.is_variation_of(current) {
-            return None;
-        }
+        let mut scenario =
+            scenario.filter(|it| it.is_variation_of(current)).ok_or(ReplayError::Incompatible)?;
         scenario.inherit_permit(current);
-        // The other assertions may not apply to this run, which has additional faults or a smaller workload.
-        let enabled = saved.expect.iter().filter(|it| it.is_enabled());
-        let subjects: Vec<&AssertionKind> = enabled.map(|it| &it.kind).collect();
-        let decide =
-            |scenario: &Scenario| verdict_on(&run_without_explanations(scenario, false), &subjects);
-        let verdict = decide(&scenario);
-        let may_fail_later = verdict == Ok(Verdict::Pass)
+        let verdict = failure_verdict(&run_without_explanations(&scenario, false));
+        let may_fail_later = verdict == Verdict::Pass
             && scenario.stop.at < current.stop.at
-            && subjects.iter().all(|it| it.class() == AssertionClass::Always);
-        if verdict != Ok(Verdict::Inconclusive) && !may_fail_later {
-            return Some(verdict);
+            && scenario.expect.iter().all(|it| it.kind.class() == AssertionClass::Always);
+        if verdict != Verdict::Inconclusive && !may_fail_later {
+            return Ok(verdict);
         }
         // The saved run stops right after its violation, which can be too early to decide anything else.
         scenario.stop.at = scenario.stop.at.saturating_add(current.stop.at);
-        Some(decide(&scenario))
+        Ok(failure_verdict(&run_without_explanations(&scenario, false)))
     }
 
     /// Parses the `text` of the file at `path`. Returns `None` if it is invalid.
@@ -142,22 +127,18 @@ impl ScenarioLoader<'_> {
     }
 }
 
-/// Returns the verdict of a run on only the properties and metrics that `subjects` assert.
-fn verdict_on(run: &Run, subjects: &[&AssertionKind]) -> Result<Verdict, SkipReason> {
-    let is_relevant = |result: &&AssertionResult| {
-        let is_goal = result.class == AssertionClass::Sometimes || result.expects_violation;
-        !is_goal && subjects.iter().any(|it| it.subject() == result.subject)
-    };
-    let mut results = run.assertions.iter().filter(is_relevant);
-    Ok(if run.panicked.is_some() {
+/// Returns the verdict of a run, without its `sometimes` goals and expected violations.
+fn failure_verdict(run: &Run) -> Verdict {
+    let is_goal =
+        |it: &AssertionResult| it.class == AssertionClass::Sometimes || it.expects_violation;
+    let mut results = run.assertions.iter().filter(|it| !is_goal(it));
+    if run.panicked.is_some() {
         run.verdict
-    } else if !subjects.is_empty() && results.clone().next().is_none() {
-        return Err(SkipReason::NotAsserted);
     } else if results.clone().any(AssertionResult::is_violation) {
         Verdict::Fail
     } else if run.verdict != Verdict::Pass && results.any(|it| it.status != AssertionStatus::Held) {
         Verdict::Inconclusive
     } else {
         Verdict::Pass
-    })
+    }
 }

@@ -272,7 +272,7 @@ fn single_request(name: &str, fields: &[(&'static str, RonValue)]) -> Option<Ron
         .filter(|_| find_field("do").is_some())?;
     let from = find_field("from").map(|(_, from)| from.clone());
     let at = from.unwrap_or_else(|| RonValue::text("0s"));
-    let repeated = ["every", "rate", "clients", "think", "from", "until", "count", "numbered"];
+    let repeated = ["every", "rate", "clients", "think", "from", "until", "count"];
     let others = fields.iter().filter(|(key, _)| !repeated.contains(key));
     let all = std::iter::once(("at", at)).chain(others.cloned());
     Some(RonValue::Struct(name.to_owned(), all.collect()))

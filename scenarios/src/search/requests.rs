@@ -35,7 +35,7 @@ pub(super) fn expand_workload(
             true => (RonValue::Leaf(summary.to_owned()), 0),
             false => (
                 operations[job as usize].clone(),
-                if entry.is_numbered { entry.repetition + repetition } else { 0 },
+                entry.repetition + if entry.is_numbered { repetition } else { 0 },
             ),
         };
         let mut fields = vec![
@@ -44,6 +44,9 @@ pub(super) fn expand_workload(
             ("do", operation),
         ];
         fields.extend(jobs[job as usize].field("size").map(|size| ("size", size.clone())));
+        fields.extend(
+            entry.repeats_payload.then(|| ("numbered", RonValue::Leaf("false".to_owned()))),
+        );
         if repetition > 0 {
             fields.push(("number", RonValue::Leaf((repetition + 1).to_string())));
         }

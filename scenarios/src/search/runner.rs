@@ -2,6 +2,7 @@
 
 use std::ops::ControlFlow;
 
+use super::policy::Policy;
 use crate::run::CheckSelection;
 use engine::sim::StopReason;
 use kernel::time::SimTime;
@@ -192,9 +193,9 @@ impl Search<'_> {
         if let Some(message) = run.hosting_error() {
             trial.inconclusive = Some(message.to_owned());
         }
-        if scenario.protocol.hosting.is_reproducible() {
+        if scenario.protocol.nodes.is_reproducible() {
             // A program can have inputs that the simulation does not control.
-            if scenario.protocol.hosting.program.is_some()
+            if Policy::of(scenario).has_processes
                 && !trial.failures.is_empty()
                 && !options.check_determinism
                 && run_without_explanations(scenario, false).fingerprint != run.fingerprint

@@ -126,6 +126,18 @@ fn parent<'t>(tree: &'t mut RonValue, setting: &FreeSetting) -> Option<&'t mut R
     parent_fields(setting).try_fold(tree, |parent, name| parent.field_mut(name))
 }
 
+/// Gives the settings that `current` leaves to the search their values from a `saved` failure of the same protocol.
+pub(super) fn copy_sampled(saved: &Scenario, current: &Scenario, tree: &mut RonValue) {
+    let mut sampled = saved.tree();
+    let is_same = saved.protocol.entry.info.name == current.protocol.entry.info.name;
+    for setting in current.free_settings.iter().filter(|_| is_same) {
+        let value = parent(&mut sampled, setting).and_then(|it| it.field(setting.name));
+        if let Some(value) = value.filter(|it| !it.is_default()) {
+            set_value(tree, setting, &value.without_defaults().to_line());
+        }
+    }
+}
+
 fn set_value(tree: &mut RonValue, setting: &FreeSetting, value: &str) -> Option<()> {
     parent_struct(tree, setting)?.set(setting.name, RonValue::Leaf(value.to_owned()));
     Some(())

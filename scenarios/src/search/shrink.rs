@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
 use std::path::Path;
 
+use super::policy::Policy;
 use engine::sim::StopReason;
 use engine::trace::TraceEventKind;
 use kernel::canonical::StableHasher;
@@ -57,49 +58,28 @@ pub struct MinimizedScenario {
     /// That failure as the search classified it. Shrinking can show that it needs fewer classes of fault.
     pub original_failure: Failure,
     pub(super) tree: RonValue,
-    /// The run before shrinking.
-    pub(super) original: RonValue,
 }
 
 impl MinimizedScenario {
     /// Returns the contents of a scenario file that will be saved next to the original.
     #[must_use]
     pub fn text(&self) -> String {
-        let property = &self.failure.property;
-        let header = match self.is_minimal {
-            true => format!("// Minimized scenario that violates: {property}\n"),
-            false => format!(
-                "// Partially minimized scenario (shrinking stopped early) that violates: {property}\n"
-            ),
-        };
-        header + &self.tree.to_file_text()
+        self.format(&self.tree)
     }
 
     /// Returns the contents of a scenario file that will be saved in `directory`, which must exist. File references are
     /// made relative to that directory.
     #[must_use]
     pub fn text_in(&self, directory: &Path) -> String {
-        self.with_tree(self.tree.map_file_names(&|file| file.path_from(directory))).text()
+        self.format(&self.tree.map_file_names(&|file| file.path_from(directory)))
     }
 
-    /// Returns a copy that records the original run as changes to `base`, for [`ScenarioLoader::rerun_saved_failure`].
-    #[must_use]
-    pub fn relative_to(&self, loader: ScenarioLoader<'_>, base: &Scenario) -> MinimizedScenario {
-        let mut tree = self.tree.clone();
-        if let Some(scenario) = loader.read(&self.original) {
-            tree.set("found_in", scenario.changes_from(base));
-        }
-        self.with_tree(tree)
-    }
-
-    fn with_tree(&self, tree: RonValue) -> MinimizedScenario {
-        MinimizedScenario {
-            failure: self.failure.clone(),
-            original_failure: self.original_failure.clone(),
-            tree,
-            original: self.original.clone(),
-            ..*self
-        }
+    fn format(&self, tree: &RonValue) -> String {
+        let kind = match self.is_minimal {
+            true => "Minimized scenario",
+            false => "Partially minimized scenario (shrinking stopped early)",
+        };
+        format!("// {kind} that violates: {}\n{}", self.failure.property, tree.to_file_text())
     }
 }
 
@@ -174,7 +154,7 @@ pub fn shrink(
     tree = shrinker.pin_draws(&tree).unwrap_or(tree);
     tree = shrinker.pin_fault_targets(&tree).unwrap_or(tree);
     // A program allows only a few hundred runs, so its faults come first, and a long schedule is never made explicit.
-    let is_program = scenario.protocol.hosting.program.is_some();
+    let is_program = Policy::of(scenario).has_processes;
     if is_program {
         shrinker.remove_faults(&mut tree);
         tree = shrinker.with_single_fault(&tree, scenario.stop.at).unwrap_or(tree);
@@ -183,7 +163,7 @@ pub fn shrink(
     }
     if !is_program
         || !failure.is_liveness()
-            && !shrinker.constraints.reduces_only_faults
+            && !shrinker.constraints.policy.uses_only_timed_faults
             && !shrinker.is_too_long_to_list(&tree)
     {
         tree = shrinker.shorten_schedule(tree);
@@ -199,7 +179,7 @@ pub fn shrink(
     tree = loader.without_params(tree);
     let (original_failure, mut failure) = (failure.clone(), failure.clone());
     if let Some(minimized) = loader.read(&tree) {
-        if minimized.protocol.entry.info.is_black_box {
+        if Policy::of(scenario).uses_only_timed_faults {
             failure.needs.retain(|class| class.occurs_in(&minimized));
         }
         tree = name_fault_targets(tree, &minimized.names);
@@ -211,7 +191,6 @@ pub fn shrink(
         is_minimal: !shrinker.is_stopped && shrinker.runs < runs_max,
         failure,
         tree: tree.without_defaults(),
-        original: scenario.tree(),
     }
 }
 
@@ -315,8 +294,8 @@ impl Shrinker<'_> {
                 if self.should_stop() {
                     return;
                 }
-                let is_allowed =
-                    !self.constraints.reduces_only_faults || reduction.is_within(tree, "faults");
+                let is_allowed = !self.constraints.policy.uses_only_timed_faults
+                    || reduction.is_within(tree, "faults");
                 match is_allowed.then(|| self.test_candidate(&reduction.apply(tree))).flatten() {
                     Some(smaller) => {
                         (*tree, changed) = (smaller, true);

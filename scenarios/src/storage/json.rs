@@ -76,6 +76,9 @@ pub fn run_to_json(
         "fingerprint": format_fingerprint(run.fingerprint),
         "reproduce": reproduce_command,
     });
+    if let Some(client) = run.blocked_client {
+        document["blocked_client"] = json!({ "node": client.node.0, "since_ns": client.since.as_nanos(), "duration_ns": client.duration.as_nanos() });
+    }
     if let Some(panicked) = &run.panicked {
         let explanation: Vec<Value> =
             panicked.explanation.iter().map(|item| reason_to_json(sources, item)).collect();

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use stats::{ComplexityRanking, Mean, PowerLaw, exact_formula};
 
-use super::columns::Column;
+use super::columns::{Column, UNFINISHED};
 use super::plan::SweepDescription;
 use super::points::{SweepPoint, group_by_point, statistic};
 use super::row::{RunRow, VIOLATION_PREFIX, format_number};
@@ -12,6 +12,8 @@ use crate::format::{
     Comparison, MetricUnit, Statistic, SweepAssertion, SweepAssertionKind, Value,
     evaluate_expression, evaluate_threshold,
 };
+use crate::run::decide;
+use kernel::summary::pluralize;
 
 /// The verdict of a sweep assertion.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -144,12 +146,45 @@ impl Evaluator<'_> {
         }
         match &self.assertion.kind {
             SweepAssertionKind::Exponent { param, low, high, .. } => {
-                self.check_exponent(&selected, param, [low, high])
+                match selected.iter().find(|it| self.doubtful_runs(it) > 0) {
+                    Some(point) => self.undecided(point),
+                    None => self.check_exponent(&selected, param, [low, high]),
+                }
             }
             SweepAssertionKind::Statistic { statistic, comparison, bound, .. } => {
                 self.check_statistic(&selected, *statistic, *comparison, bound)
             }
         }
+    }
+
+    fn doubtful_runs(&self, point: &SweepPoint<'_>) -> usize {
+        point.numbers(&self.column.range_names()[0]).len()
+    }
+
+    /// Returns the lowest and the highest possible value of a statistic, if any run has a doubt.
+    fn range(&self, point: &SweepPoint<'_>, kind: Statistic) -> Option<[f64; 2]> {
+        let end = |name: &String| {
+            let values = point
+                .rows
+                .iter()
+                .filter_map(|row| row.number(name).or_else(|| row.number(&self.column.name)));
+            statistic(&values.collect::<Vec<_>>(), kind)
+        };
+        let [low, high] = (self.doubtful_runs(point) > 0).then(|| self.column.range_names())?;
+        Some([end(&low)?, end(&high)?])
+    }
+
+    fn undecided(&self, point: &SweepPoint<'_>) -> SweepAssertionResult {
+        let runs = pluralize(self.doubtful_runs(point) as u64, "run");
+        let reason = match point.numbers(UNFINISHED).is_empty() {
+            true => {
+                "reached `stop.at` while still active; add `when: Never` to `stop` if that is intended"
+            }
+            false => "had operations that did not finish",
+        };
+        let place = Some(point.name(self.description)).filter(|it| !it.is_empty());
+        let place = place.map_or(String::new(), |it| format!(" at {it}"));
+        inconclusive(&self.assertion.text, format!("{runs}{place} {reason}"))
     }
 
     fn applies_to(&self, point: &SweepPoint<'_>) -> bool {
@@ -166,11 +201,18 @@ impl Evaluator<'_> {
         limit: &str,
     ) -> SweepAssertionResult {
         let mut worst: Option<(bool, f64, f64, &SweepPoint<'_>)> = None;
-        let mut violated = 0;
+        let (mut violated, mut undecided) = (0, None);
         for point in points {
             let numbers = point.numbers(&self.column.name);
             let observed = statistic(&numbers, statistic_kind);
             let limit = evaluate_threshold(limit, &|name| point.param(name));
+            let range = self.range(point, statistic_kind);
+            if range.zip(limit).is_some_and(|(range, limit)| {
+                observed.is_none() || decide(comparison, range, limit).is_none()
+            }) {
+                undecided.get_or_insert(point);
+                continue;
+            }
             let (Some(observed), Some(limit)) = (observed, limit) else {
                 let detail = format!("nothing to measure at {}", point.name(self.description));
                 return inconclusive(&self.assertion.text, detail);
@@ -187,6 +229,9 @@ impl Evaluator<'_> {
             if worst.is_none_or(|(_, max_excess, ..)| excess > max_excess) {
                 worst = Some((holds, excess, observed, point));
             }
+        }
+        if let Some(point) = undecided.filter(|_| violated == 0) {
+            return self.undecided(point);
         }
         let detail = worst.map_or(String::new(), |(_, _, observed, point)| {
             let worst = format!("worst {}", format_value(self.column.unit, observed));

@@ -6,10 +6,17 @@ use crate::format::{
     AssertionKind, MetricExpr, MetricKind, MetricUnit, Scenario, Statistic, SweepMetric, TimeWindow,
 };
 use crate::metrics::{GAUGE_STATISTICS, available_metrics};
+use crate::run::Run;
 
 /// Column of the messages per request that the links add to those of the protocol: acknowledgments, retransmissions and
 /// forwarded messages. The value is negative if the links combine messages.
 pub const LINK_OVERHEAD: &str = "link_overhead";
+
+/// Column of the operations that a measured ratio or latency omits, because they did not finish. Only runs with such operations have it.
+pub const UNFINISHED: &str = "unfinished";
+
+/// Column of the longest wait of a closed-loop client. Only runs in which clients were blocked have it.
+pub const BLOCKED: &str = "blocked_ns";
 
 /// The statistics that a row records for each distribution.
 pub(super) const DISTRIBUTION_STATISTICS: [Statistic; 6] = [
@@ -65,6 +72,11 @@ impl Column {
         Column::new(&expr, TimeWindow::WholeRun, unit)
     }
 
+    /// Returns the names of the columns with the lowest and the highest possible value. Only runs with a doubt have them.
+    pub(super) fn range_names(&self) -> [String; 2] {
+        ["low", "high"].map(|end| format!("{}_{end}", self.name))
+    }
+
     /// Returns whether this is the column that a sweep assertion refers to.
     pub(super) fn holds(&self, term: &SweepMetric) -> bool {
         match &term.statistic {
@@ -105,4 +117,17 @@ pub(super) fn expression_columns(
     let window = TimeWindow::WholeRun;
     let extra = scenario.sweep.extra_columns.iter();
     extra.map(move |(expr, unit)| (Column::new(expr, window, *unit), expr, window)).chain(asserted)
+}
+
+/// Returns the columns of the sweep assertions whose value in a run is in doubt, each with its range.
+pub(super) fn doubtful_columns(
+    scenario: &Scenario,
+    run: &Run,
+) -> impl Iterator<Item = (Column, [f64; 2])> {
+    scenario.sweep.expect.iter().filter_map(|assertion| {
+        let range = run.metric_range(scenario, &assertion.metric().expr())?;
+        let column =
+            metric_columns(scenario).into_iter().find(|it| it.holds(assertion.metric()))?;
+        Some((column, range))
+    })
 }

@@ -30,7 +30,7 @@ mod theory;
 mod unmet;
 
 pub use assertions::{SweepAssertionResult, SweepVerdict, describe_fit, evaluate_assertions};
-pub use columns::{Column, LINK_OVERHEAD};
+pub use columns::{BLOCKED, Column, LINK_OVERHEAD, UNFINISHED};
 pub use examples::{copy_examples, example_path, save_examples};
 pub use execute::execute;
 pub use output::{SweepResults, format_results, point_summaries, write_results};

@@ -4,11 +4,12 @@ use std::borrow::Cow;
 use std::fmt;
 use std::sync::Arc;
 
+use super::columns::BLOCKED;
 use engine::sim::{Counters, StopReason};
 use serde::de::{Deserializer, MapAccess, Visitor};
 use serde_json::value::RawValue;
 
-use super::columns::{Column, LINK_OVERHEAD, expression_columns};
+use super::columns::{Column, LINK_OVERHEAD, UNFINISHED, doubtful_columns, expression_columns};
 use super::packed_strings::PackedStrings;
 use super::plan::PlannedRun;
 use crate::format::{AssertionClass, MetricUnit, Scenario};
@@ -39,6 +40,8 @@ pub(super) const TEXT_COLUMNS: [&str; 6] =
 pub(super) const SEPARATOR: &str = "; ";
 /// Prefix of the trailing columns, which hold theoretical predictions.
 pub(super) const THEORY_PREFIX: &str = "theory_";
+/// The upper end of a range that has no bound. Sums of it stay finite.
+const RANGE_MAX: f64 = 1e19;
 /// Last column of a row in a shard file: the build that produced the row. The final tables omit it.
 const BUILD: &str = "build";
 
@@ -165,6 +168,22 @@ impl RunRow {
                     run.time_series.window(window).and_then(|metrics| metrics.evaluate(expr));
                 row.push_metric(&column.name, value);
             }
+        }
+        for (column, range) in doubtful_columns(scenario, run) {
+            for (name, end) in column.range_names().iter().zip(range) {
+                if row.names.iter().all(|known| known != name) {
+                    row.push_json(name, format_number(end.clamp(0.0, RANGE_MAX)));
+                }
+            }
+        }
+        let measured = run.metrics.operations.iter().filter(|it| scenario.uses_metric(it.0));
+        if let Some(count) =
+            measured.map(|(_, it)| it.open + it.abandoned.count()).max().filter(|it| *it > 0)
+        {
+            row.push_number(UNFINISHED, count);
+        }
+        if let Some(client) = run.blocked_client {
+            row.push_number(BLOCKED, client.duration.as_nanos());
         }
         for (metric, value) in theory {
             let text = value.map_or("null".to_owned(), format_number);
@@ -294,7 +313,13 @@ impl RunRow {
 
     /// Returns whether the run ended at an event limit, a memory limit or a panic.
     pub(super) fn is_cut_short(&self) -> bool {
-        self.get(STOP_REASON).is_some_and(|reason| !matches!(reason.as_str(), "Quiescent" | "Time"))
+        self.stop_reason().is_some_and(StopReason::is_cut_short)
+    }
+
+    /// Returns the reason why the run ended.
+    #[must_use]
+    pub fn stop_reason(&self) -> Option<StopReason> {
+        self.get(STOP_REASON)?.parse().ok()
     }
 
     /// Projects the row onto `columns`, filling missing columns with null.

@@ -34,6 +34,55 @@ impl NodeId {
     pub const fn index(self) -> usize {
         self.0 as usize
     }
+
+    /// Returns the node as reports refer to it: `node 3`, or its name in the scenario, such as `db.0`. Use it in the messages of
+    /// checkers. Do not use it in a protocol, whose behavior must not depend on names.
+    #[must_use]
+    pub const fn named(self) -> NamedNode {
+        NamedNode(self)
+    }
+
+    pub(crate) fn name(self) -> Option<String> {
+        NAMES.with_borrow(|names| names.as_ref()?(self))
+    }
+}
+
+/// The result of [`NodeId::named`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct NamedNode(NodeId);
+
+impl fmt::Display for NamedNode {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.0.name() {
+            Some(name) => f.write_str(&name),
+            None => write!(f, "node {}", self.0.0),
+        }
+    }
+}
+
+/// A function that returns the name of a node, if it has one.
+pub type NameLookup = Box<dyn Fn(NodeId) -> Option<String>>;
+
+thread_local! {
+    /// The names of the innermost [`NameScope`]. A `Display` implementation has no other way to receive them.
+    static NAMES: std::cell::RefCell<Option<NameLookup>> = const { std::cell::RefCell::new(None) };
+}
+
+/// A guard that supplies the names for [`NodeId::named`] on this thread until it is dropped.
+#[must_use]
+pub struct NameScope(Option<NameLookup>);
+
+impl NameScope {
+    /// Enters a scope with these names, or without any.
+    pub fn new(names: Option<NameLookup>) -> NameScope {
+        NameScope(NAMES.replace(names))
+    }
+}
+
+impl Drop for NameScope {
+    fn drop(&mut self) {
+        NAMES.set(self.0.take());
+    }
 }
 
 impl fmt::Display for NodeId {

@@ -273,7 +273,7 @@ impl Invariant {
                 let pairs = before.iter().zip(after.iter());
                 let mut outcome = pairs.map(|(a, b)| rule(&**a, b.layer.state));
                 let result = outcome.find(Result::is_err).unwrap_or(Ok(()));
-                Some(result.map_err(|message| format!("node {}: {message}", node.0)))
+                Some(result.map_err(|message| format!("{}: {message}", node.named())))
             }
         }
     }

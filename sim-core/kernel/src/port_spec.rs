@@ -39,11 +39,14 @@ pub trait PortSpec: Port<Request: Send + Sync> {
     /// The function that matches responses to requests. A closed-loop workload (`clients`) needs it.
     const CORRELATE: Option<Correlate<Self>> = None;
 
+    /// The requests among which the workload makes each [`PortSpec::payload`] unique.
+    const PAYLOAD_SCOPE: PayloadScope = PayloadScope::Cluster;
+
     /// Returns the request that an operation such as `Multicast("hello")` issues.
     fn request(operation: Self::Operation) -> Self::Request;
 
-    /// Returns the application data of a request, if it has any. The workload numbers it in each repetition, and pads it
-    /// to the entry's `size`.
+    /// Returns the text by which checkers recognize a request in the outputs, if it has any. The workload makes it unique, and
+    /// pads it to the entry's `size`.
     fn payload(_request: &mut Self::Request) -> Option<&mut Text> {
         None
     }
@@ -96,6 +99,17 @@ pub trait PortSpec: Port<Request: Send + Sync> {
     fn explainer(_bound: &ViolatedBound<'_>) -> Option<Box<dyn Explainer<Self>>> {
         None
     }
+}
+
+/// The requests whose payloads must differ, so that checkers can distinguish their outputs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum PayloadScope {
+    /// The repetitions of one workload entry. The outputs have separate IDs.
+    Entry,
+    /// The requests to one node. The outputs name that node.
+    Node,
+    /// All requests.
+    Cluster,
 }
 
 /// A function that returns the role of a request or an indication in a request-response exchange.

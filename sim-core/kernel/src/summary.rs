@@ -42,12 +42,17 @@ pub fn summarize_into(text: &mut String, value: &(impl Display + ?Sized), max_ch
 /// Formats a list of nodes: `node 1`, `nodes 2, 3, 4` or `nodes 2, 3, 4, 5, 6, 7 and 92 more`.
 #[must_use]
 pub fn node_list(nodes: &[NodeId]) -> String {
-    let ids: Vec<String> =
-        nodes.iter().take(MAX_LISTED_NODES).map(|node| node.0.to_string()).collect();
-    let word = if nodes.len() == 1 { "node" } else { "nodes" };
-    match nodes.len().saturating_sub(MAX_LISTED_NODES) {
-        0 => format!("{word} {}", ids.join(", ")),
-        omitted_count => format!("{word} {} and {omitted_count} more", ids.join(", ")),
+    let listed = &nodes[..nodes.len().min(MAX_LISTED_NODES)];
+    let text = match listed.len() == 1 || listed.iter().any(|it| it.name().is_some()) {
+        true => listed.iter().map(|it| it.named().to_string()).collect::<Vec<_>>().join(", "),
+        false => format!(
+            "nodes {}",
+            listed.iter().map(|it| it.0.to_string()).collect::<Vec<_>>().join(", ")
+        ),
+    };
+    match nodes.len() - listed.len() {
+        0 => text,
+        omitted_count => format!("{text} and {omitted_count} more"),
     }
 }
 

@@ -37,7 +37,11 @@ fn is_stale(seed: u64, nodes: u32, read: u32, write: u32) -> bool {
     sim.request(SimDuration::ZERO, NodeId(0), RegisterOperation::Write('a'));
     // Every node is the reader equally often.
     let reader = u32::try_from(seed % u64::from(nodes)).expect("the node ID should fit in a u32");
-    sim.request(SimDuration::from_secs(1), NodeId(reader), RegisterOperation::Read);
+    sim.request(
+        SimDuration::from_secs(1),
+        NodeId(reader),
+        RegisterOperation::Read(replication::ReadId::default()),
+    );
     let regularity =
         of_registers("regularity", nodes).expect("the register property should have a checker");
     sim.watch(regularity, SimDuration::ZERO);

@@ -233,6 +233,15 @@ impl<'h> History<'h> {
         })
     }
 
+    /// Returns the points at which a node recovered or joined.
+    pub fn recoveries(&self, node: NodeId) -> impl Iterator<Item = Point> {
+        let faults = self
+            .faults
+            .iter()
+            .filter(move |it| it.1.observation == EncodedObservation::Recovered(node));
+        faults.map(move |(index, it)| Point { index: *index, at: it.moment.at, node })
+    }
+
     /// Returns the later of `since` and the time of the node's last recovery.
     pub fn since_recovery(&self, node: NodeId, since: SimTime) -> SimTime {
         self.last_fault(EncodedObservation::Recovered, node, END)

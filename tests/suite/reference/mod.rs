@@ -11,6 +11,7 @@
 pub mod history;
 pub mod linearizability;
 mod mutation;
+mod sensitivity;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::columns::Quantity;
 use super::{Results, ResultsError};
 use crate::theme::SERIES_COLORS;
+use engine::sim::StopReason;
 
 /// The dimension that distinguishes scenarios and their variants.
 const VARIANT: &str = "variant";
@@ -66,11 +67,11 @@ impl<'a> Case<'a> {
 }
 
 /// Returns whether a run with this stop reason ended at an event limit, a memory limit or a panic.
-pub(super) fn is_cut_short(stop_reason: &str) -> bool {
-    !matches!(stop_reason, "Quiescent" | "Time")
+pub(super) fn is_cut_short(cell: &str) -> bool {
+    cell.parse().is_ok_and(StopReason::is_cut_short)
 }
 
-fn number(cell: &str) -> Option<f64> {
+pub(super) fn number(cell: &str) -> Option<f64> {
     cell.parse().ok().filter(|number: &f64| number.is_finite())
 }
 

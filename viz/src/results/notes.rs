@@ -1,7 +1,8 @@
 //! The notes below a chart, which state the conditions of each series.
 
-use super::layout::{Case, Named, entry, is_cut_short};
+use super::layout::{Case, Named, entry, is_cut_short, number};
 use crate::number::format_significant;
+use engine::sim::StopReason;
 
 /// Describes the workload, the link overhead and the incomplete runs of a panel. `metric` is the plotted column.
 pub(super) fn conditions(series: &Named<Vec<Case<'_>>>, metric: &str) -> Vec<String> {
@@ -28,20 +29,24 @@ pub(super) fn conditions(series: &Named<Vec<Case<'_>>>, metric: &str) -> Vec<Str
         let counts = describe_each(series, |cases| count(cases, column, is_counted));
         notes.extend(counts.map(|text| format!("Runs {description}: {text}.")));
     };
+    let is_positive = |cell: &str| number(cell) > Some(0.0);
     note_runs("that did not pass", "verdict", &|cell| cell != "pass");
     note_runs(
         "omitted because an event limit, a memory limit or a panic cut them short",
         "stop_reason",
         &is_cut_short,
     );
-    note_runs("with messages to non-neighbors, which were not sent", "no_channel", &|cell| {
-        !matches!(cell, "" | "0")
-    });
+    note_runs("with messages to non-neighbors, which were not sent", "no_channel", &is_positive);
+    note_runs(
+        "with operations that did not finish, which ratios and latencies omit",
+        "unfinished",
+        &is_positive,
+    );
     if !inclusion.is_empty() {
         note_runs(
             "that reached the time limit (their counts depend on that limit)",
             "stop_reason",
-            &|cell| cell == "Time",
+            &|cell| cell.parse() == Ok(StopReason::Time),
         );
     }
     note_runs("without a value, which are omitted", metric, &str::is_empty);

@@ -30,7 +30,6 @@ impl ScenarioCheck<'_> {
     ) -> Exit {
         let (out, mut exit) = (self.out, Exit::Violated);
         let mut groups = stats.failure_groups();
-        let base = &self.planned_run.scenario;
         let related = groups.iter().flat_map(|it| &it.related_failures);
         result.related_failures =
             related.map(|(it, runs)| self.found_failure(it, runs, None)).collect();
@@ -67,7 +66,7 @@ impl ScenarioCheck<'_> {
             };
             let (run_exit, file) = match self.args.expects_failure {
                 true => (print_and_run(out, self.loader, &shrunk), None),
-                false => match save_and_run(out, self.loader, dir, Some(base), &shrunk, &args) {
+                false => match save_and_run(out, self.loader, dir, &shrunk, &args) {
                     Ok((exit, file)) => (exit, Some(file)),
                     Err(error) => (out.report(error), None),
                 },
@@ -79,7 +78,7 @@ impl ScenarioCheck<'_> {
                 messages: shrunk.deliveries,
                 is_minimal: shrunk.is_minimal,
                 failure: shrunk.failure.clone(),
-                scenario: shrunk.relative_to(self.loader, base).text(),
+                scenario: shrunk.text(),
             };
             result.failures.push(self.found_failure(
                 &group.failure,

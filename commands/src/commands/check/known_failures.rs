@@ -9,6 +9,7 @@ use crate::error::Error;
 use crate::exit::Exit;
 use crate::interrupt;
 use crate::saved::search::KnownFailure;
+use scenarios::search::ReplayError;
 
 impl ScenarioCheck<'_> {
     /// Reruns each known failure in `dir` and prints its status.
@@ -16,7 +17,7 @@ impl ScenarioCheck<'_> {
         let unreadable = |path: &Path, error: io::Error| KnownFailure {
             file: path.display().to_string(),
             verdict: self.out.report(Error::file(path, error)),
-            skipped: None,
+            is_incompatible: false,
         };
         let entries = match fs::read_dir(dir) {
             _ if self.args.expects_failure => return Vec::new(),
@@ -35,12 +36,13 @@ impl ScenarioCheck<'_> {
             };
             let file = path.display().to_string();
             let verdict = self.loader.rerun_saved_failure(&self.planned_run.scenario, &file, text);
-            let (verdict, skipped) = match verdict {
-                Some(Ok(verdict)) => (verdict.into(), None),
-                Some(Err(reason)) => (Exit::Success, Some(reason)),
-                None => (Exit::Usage, None),
+            let is_incompatible = verdict == Err(ReplayError::Incompatible);
+            let verdict = match verdict {
+                Ok(verdict) => verdict.into(),
+                Err(ReplayError::Incompatible) => Exit::Inconclusive,
+                Err(ReplayError::Invalid) => Exit::Usage,
             };
-            let known = KnownFailure { file, verdict, skipped };
+            let known = KnownFailure { file, verdict, is_incompatible };
             self.out.print(format_args!("known  {}   {}\n", known.file, known.status()));
             known
         };

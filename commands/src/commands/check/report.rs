@@ -93,7 +93,10 @@ impl ScenarioCheck<'_> {
         let remaining =
             result.remaining_failures().filter(|known| known.verdict != Exit::Io).count();
         if remaining > 0 {
-            let fail = out.style(Style::Failure, "FAIL");
+            let fail = match exit {
+                Exit::Inconclusive => out.style(Style::Warning, "INCONCLUSIVE"),
+                _ => out.style(Style::Failure, "FAIL"),
+            };
             let remaining = match remaining {
                 1 => "1 known failure remains; delete its file if it is obsolete".to_owned(),
                 n => format!("{n} known failures remain; delete their files if they are obsolete"),

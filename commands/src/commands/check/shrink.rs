@@ -75,8 +75,7 @@ pub(super) fn shrink(
         return Ok(Exit::Internal);
     };
     out.note(format_args!("{} runs", minimized.runs));
-    let result =
-        save_and_run(out, loader, &dir, None, &minimized, &RunnerArgs::with_runs_dir(runs));
+    let result = save_and_run(out, loader, &dir, &minimized, &RunnerArgs::with_runs_dir(runs));
     let exit = result.map_or_else(|error| out.report(error), |(exit, _)| exit);
     match interrupt::is_requested() {
         true => Ok(Exit::Interrupted),

@@ -60,7 +60,7 @@ pub fn build_chart(
         check_reproduced(root, run, &outcome)?;
         let mut columns = Vec::new();
         for (text, (expression, info)) in requested.iter().zip(&expressions) {
-            let (points, unit) = sample_points(&outcome, expression, info);
+            let (points, unit) = sample_points(&outcome.time_series, expression, info);
             let (label, known) = axis.get_or_insert_with(|| (text.replace('_', " "), unit.clone()));
             if *known != unit {
                 let error =

@@ -94,7 +94,7 @@ pub fn find_failing_seed(
         // The search skips a seed for which the scenario is invalid, and that seed then stays next.
         let mut remaining = seeds.iter().peekable();
         // Programs that run in real time must not compete for the CPUs.
-        let jobs = if base.scenario.protocol.hosting.is_reproducible() { cpu_count() } else { 1 };
+        let jobs = if base.scenario.protocol.nodes.is_reproducible() { cpu_count() } else { 1 };
         for range in &seeds.0 {
             let range = SearchSeeds::unsharded(*range.start(), *range.end());
             let skipped = search.run_with(options, range, jobs, &interrupt::poll, &mut |trial| {

@@ -85,7 +85,7 @@ pub fn run(
     let has_scenarios = !planned.is_empty();
     let mut selected = Vec::new();
     for planned in planned {
-        if planned.scenario.protocol.entry.info.is_black_box {
+        if planned.scenario.protocol.nodes == scenarios::registry::NodeKind::BlackBox {
             return Err(Error::usage(format!(
                 "{}: servers run only in a simulation; use `run`",
                 planned.scenario.name

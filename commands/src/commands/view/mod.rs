@@ -119,7 +119,8 @@ fn render_traces(
         _ => Part::Recorded,
     };
     for run in &args.run {
-        let (mut loaded_run, dir) = load_run(out, registry, received, &args.runs, run, part)?;
+        let (loaded_run, dir) =
+            load_run(out, registry, received, &args.runs, run, part, &args.over_time)?;
         let series = loaded_run.time_series(&args.over_time).map_err(Error::usage)?;
         loaded.push((loaded_run, series));
         dirs.push(dir);

@@ -39,9 +39,9 @@ impl Protocol for Process {
                     self.value = Some(value.clone());
                     fx.send(from, Message::Response(Reply::Wrote(value)));
                 }
-                Message::Request(RegisterOperation::Read) => {
+                Message::Request(RegisterOperation::Read(id)) => {
                     let values = self.value.iter().cloned().collect();
-                    fx.send(from, Message::Response(Reply::Value(values)));
+                    fx.send(from, Message::Response(Reply::Value(id, values)));
                 }
                 Message::Response(reply) => fx.indicate(reply),
             },

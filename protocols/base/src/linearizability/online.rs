@@ -329,10 +329,10 @@ impl<S: SequentialSpec, K: CallKey> Object<S, K> {
             None => "which no order of the calls explains".into(),
             Some(allowed) => format!("but the earlier responses allow only {allowed}"),
         };
-        let (node, request) = (key.client().0, summary(&operation.request));
+        let (node, request) = (key.client().named(), summary(&operation.request));
         let message = Description::about(
             key,
-            format!("node {node} received {received} for {key} {request}, {reason}"),
+            format!("{node} received {received} for {key} {request}, {reason}"),
         );
         Violation::new(*last, &[key.client()], message)
     }

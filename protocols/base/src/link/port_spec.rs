@@ -6,6 +6,7 @@ use core::marker::PhantomData;
 
 use kernel::id::NodeId;
 use kernel::port::{Arrival, Group, Port, Transmit};
+use kernel::port_spec::PayloadScope;
 use kernel::port_spec::{PortSpec, PropertySpec};
 use kernel::property::Adapted;
 use kernel::settings::Variation;
@@ -56,6 +57,8 @@ impl<Q: Guarantees> PortSpec for PointToPoint<Q> {
             Operation::SendToAll { message } => Transmit { to: Group::All, msg: message },
         }
     }
+
+    const PAYLOAD_SCOPE: PayloadScope = PayloadScope::Node;
 
     fn payload(request: &mut Transmit<Text>) -> Option<&mut Text> {
         Some(&mut request.msg)

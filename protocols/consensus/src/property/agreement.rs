@@ -50,7 +50,7 @@ fn agreement_among<V: Payload, P: Port<Indication = Decide<V>>>(
                 {
                     let (value, theirs) = (summary(value), summary(theirs));
                     let message =
-                        format!("node {} decided {value}, and node {} {theirs}", node.0, other.0);
+                        format!("{} decided {value}, and {} {theirs}", node.named(), other.named());
                     return Err(Violation {
                         conflicts_with: Some(before.0),
                         ..Violation::new(at.0, &[node, *other], message)

@@ -29,7 +29,7 @@ pub(crate) fn integrity<V: Payload, P: Port<Indication = Decide<V>>>() -> impl C
                 *reported = true;
                 if !is_replay {
                     let (first, second) = (summary(first), summary(value));
-                    let message = format!("node {} decided {first}, and then {second}", node.0);
+                    let message = format!("{} decided {first}, and then {second}", node.named());
                     return cx.conflict(at.0, &[node], message);
                 }
             }

@@ -1,15 +1,12 @@
 //! Consensus metrics.
 
 use alloc::collections::BTreeSet;
-use alloc::vec;
 
-use kernel::histogram::Histogram;
 use kernel::id::NodeId;
 use kernel::port::{Payload, Port};
 use kernel::property::FailurePattern;
-use kernel::property::{
-    CheckResult, Measurement, Metric, Moment, Observation, Property, RunEnd, Violation,
-};
+use kernel::property::{CheckResult, Metric, Moment, Observation, Property, RunEnd, Violation};
+use kernel::property::{Column, Operations, Sample};
 use kernel::time::SimTime;
 
 use crate::port::{Decide, Propose};
@@ -21,7 +18,7 @@ pub struct ConsensusMetrics {
     failures: FailurePattern,
     proposers: BTreeSet<NodeId>,
     decided: BTreeSet<NodeId>,
-    decision_times: Histogram,
+    decision_times: Operations<()>,
 }
 
 impl ConsensusMetrics {
@@ -39,6 +36,7 @@ impl<V: Payload, P: Port<Request = Propose<V>, Indication = Decide<V>>> Property
         observation: &Observation<'_, P>,
     ) -> Result<(), Violation> {
         self.failures.observe(moment, observation);
+        self.decision_times.observe(moment, observation);
         match observation {
             Observation::Requested(node, _) => {
                 self.proposers.insert(*node);
@@ -46,7 +44,7 @@ impl<V: Payload, P: Port<Request = Propose<V>, Indication = Decide<V>>> Property
             }
             Observation::Indicated(node, _) if self.decided.insert(*node) => {
                 let first = self.first_proposal.unwrap_or(moment.at);
-                self.decision_times.add(first, moment);
+                self.decision_times.record(first, moment, [Sample::Elapsed]);
             }
             _ => (),
         }
@@ -57,13 +55,12 @@ impl<V: Payload, P: Port<Request = Propose<V>, Indication = Decide<V>>> Property
         let undecided = self
             .proposers
             .difference(&self.decided)
-            .filter(|node| self.failures.is_correct(**node));
-        let mut measurements = vec![Measurement::durations("decision_time", &self.decision_times)];
-        measurements.extend(Measurement::pending(
-            "decision_time",
-            undecided.filter_map(|_| self.first_proposal),
+            .filter(|node| self.failures.will_be_correct(**node));
+        let starts = undecided.filter_map(|_| self.first_proposal);
+        CheckResult::Measured(self.decision_times.measure(
+            [("decision_time", Column::Latency)],
+            starts,
             end,
-        ));
-        CheckResult::Measured(measurements)
+        ))
     }
 }

@@ -104,7 +104,7 @@ impl<V: Payload, P: Port<Request = Propose<V>, Indication = Decide<V>>> Property
             };
             let status = end.obligation_status(since.at, self.decided.get(&node).map(|at| at.0));
             let describe =
-                || format!("node {} {}", node.0, status.describe("decided", "did not decide"));
+                || format!("{} {}", node.named(), status.describe("decided", "did not decide"));
             summary.add(since, status, &[node], &describe);
         }
         let count = summary.count;

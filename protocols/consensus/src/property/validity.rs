@@ -24,7 +24,7 @@ where
             Observation::Indicated(_, Decide(value)) if proposed.contains(value) => cx.count(),
             Observation::Indicated(node, Decide(value)) => {
                 let value = summary(value);
-                let message = format!("node {} decided {value}, which no node proposed", node.0);
+                let message = format!("{} decided {value}, which no node proposed", node.named());
                 return cx.violation(&[node], message);
             }
             _ => (),

@@ -1,6 +1,7 @@
 //! The scenario parameters and layers of `Raft`.
 
 use kernel::prelude::*;
+use kernel::protocol_spec::Instrumentation;
 use kernel::settings::Variation;
 use kernel::text::Text;
 
@@ -45,20 +46,27 @@ impl ProtocolSpec for RaftSpec {
     type Message = Message<CommandWithId<Text>>;
     type Links = FairLoss;
 
-    /// Returns the operations that `--vary-settings` may add. Membership changes forfeit `no_lost_command`, because
+    /// Returns the operations that `--vary-settings` may add. Membership changes forfeit liveness, because
     /// they can leave the cluster without a live majority. Commands forfeit it too if some nodes may not be members,
     /// because only members are guaranteed to reach the leader.
     fn sample_operations(&self, workload: &[LogRequest<Text>]) -> Option<&'static [Variation]> {
+        const LIVENESS: &[&str] = &["no_lost_command", "log_convergence"];
         const CHANGES: Variation =
-            Variation::of(&["Add({node})", "Remove({node})"]).forfeits(&["no_lost_command"]);
+            Variation::of(&["Add({node})", "Remove({node})"]).forfeits(LIVENESS);
         const WITH_ALL_MEMBERS: &[Variation] = &[SAMPLE_COMMANDS, CHANGES];
-        const WITH_NON_MEMBERS: &[Variation] =
-            &[SAMPLE_COMMANDS.forfeits(&["no_lost_command"]), CHANGES];
+        const WITH_NON_MEMBERS: &[Variation] = &[SAMPLE_COMMANDS.forfeits(LIVENESS), CHANGES];
         let removes = workload.iter().any(|it| matches!(it, LogRequest::Remove(_)));
         match removes || self.members.is_some() {
             true => Some(WITH_NON_MEMBERS),
             false => Some(WITH_ALL_MEMBERS),
         }
+    }
+
+    /// A node that is not an initial member may never join, because an `Add` can be lost.
+    fn instrumentation(&self) -> Instrumentation {
+        let property_scopes =
+            self.members.map(|count| ("log_convergence", count)).into_iter().collect();
+        Instrumentation { property_scopes, ..Instrumentation::default() }
     }
 
     fn fault_assumptions(&self, nodes: u32) -> FaultAssumptions {

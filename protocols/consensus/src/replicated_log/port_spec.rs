@@ -82,7 +82,9 @@ impl PortSpec for ReplicatedLog<Text> {
     }
 
     fn properties() -> Vec<PropertySpec<Self>> {
-        build_property_specs(ASSERTABLE.iter().copied(), |name, _| checker(name))
+        build_property_specs(ASSERTABLE.iter().copied(), |name, overlay| {
+            checker(name, overlay.nodes())
+        })
     }
 
     fn observers() -> Vec<MetricSpec<Self>> {

@@ -38,6 +38,36 @@ pub fn check(h: &History, info: &PropertyInfo) -> Option<Verdict> {
                 leaders.iter().all(|b| a.value.0 != b.value.0 || a.value.1 == b.value.1)
             })
         }
+        "log_convergence" => {
+            let changes = select(&h.requests::<LogRequest<Text>>(), |request| match *request {
+                LogRequest::Add(node) | LogRequest::Remove(node) => Some(node),
+                _ => None,
+            });
+            let highest =
+                |index| events_before(&commits, index).iter().map(|e| e.value.0).max().unwrap_or(0);
+            all(h.nodes(), |node| {
+                let own: Vec<_> = changes.iter().filter(|e| e.value == node).collect();
+                let mut starts = points(&commits, |e| e.value.0 > highest(e.index));
+
+                starts.extend(h.recoveries(node));
+                all(starts, |start| {
+                    let (start, index) = (Point { node, ..start }, highest(start.index + 1));
+                    let reached = first_point(&progress, |e| {
+                        e.node == node
+                            && e.value.0 >= index
+                            && (e.index > start.index
+                                || h.same_incarnation(e.point, start.index + 1))
+                    });
+                    let is_changed = own.iter().any(|e| {
+                        e.index < start.index || reached.is_none_or(|it| e.index < it.index)
+                    });
+                    match index == 0 || is_changed || !h.is_correct(node, start.index + 1) {
+                        true => Verdict::Holds,
+                        false => h.eventually_answered(start, reached),
+                    }
+                })
+            })
+        }
         "no_lost_command" => {
             let requests = h.requests::<LogRequest<Text>>();
             let appends = select(&requests, |request| match request {

@@ -3,12 +3,12 @@
 use alloc::format;
 
 use base::property_table::properties;
-use kernel::histogram::Histogram;
 use kernel::id::NodeId;
 use kernel::property::{
-    CheckResult, Checker, Exempt, Measurement, Metric, Moment, Observation, Property, RunEnd,
-    Violation, always, leads_to,
+    CheckResult, Checker, Exempt, Metric, Moment, Observation, Property, RunEnd, Violation, always,
+    leads_to,
 };
+use kernel::property::{Column, Operations, Sample};
 use kernel::time::{SimDuration, SimTime};
 
 use super::port::{ClockSync, Synchronized};
@@ -42,8 +42,8 @@ fn bounded_error() -> impl Checker<ClockSync> {
         }
         let (error, bound) = (error.rounded(), bound.rounded());
         let message = format!(
-            "the clock of node {} was off by {error}, but its error bound was {bound}",
-            node.0
+            "the clock of {} was off by {error}, but its error bound was {bound}",
+            node.named()
         );
         cx.violation(&[node], message)
     })
@@ -63,14 +63,14 @@ fn termination() -> impl Checker<ClockSync> {
         },
         |node, _, status| {
             let status = status.describe("set its clock", "did not set its clock");
-            format!("node {} {status}", node.0).into()
+            format!("{} {status}", node.named()).into()
         },
     )
 }
 
-/// An observer that measures every synchronization. It has one histogram for each of [`ClockSyncMetrics::METRICS`].
+/// An observer that measures every synchronization.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-pub struct ClockSyncMetrics([Histogram; 3]);
+pub struct ClockSyncMetrics(Operations<(), 3>);
 
 impl ClockSyncMetrics {
     /// The metrics of clock synchronization.
@@ -90,23 +90,17 @@ impl Property<ClockSync> for ClockSyncMetrics {
         moment: Moment,
         observation: &Observation<'_, ClockSync>,
     ) -> Result<(), Violation> {
+        self.0.observe(moment, observation);
         if let Observation::Indicated(_, reading) = *observation {
             let samples =
                 [clock_error(reading, moment.at), reading.error_bound, reading.adjustment];
-            for (histogram, sample) in self.0.iter_mut().zip(samples) {
-                // A histogram records intervals, and a sample can be longer than the run so far.
-                let since =
-                    SimTime::from_nanos(moment.at.as_nanos().saturating_sub(sample.as_nanos()));
-                histogram.add(since, Moment { at: since.after(sample), ..moment });
-            }
+            self.0.record(moment.at, moment, samples.map(Sample::Duration));
         }
         Ok(())
     }
 
-    fn finish(&mut self, _: &RunEnd) -> CheckResult {
-        let histograms = Self::METRICS.iter().zip(&self.0);
-        let measurements =
-            histograms.map(|(metric, histogram)| Measurement::durations(metric.name, histogram));
-        CheckResult::Measured(measurements.collect())
+    fn finish(&mut self, end: &RunEnd) -> CheckResult {
+        let columns = core::array::from_fn(|index| (Self::METRICS[index].name, Column::Durations));
+        CheckResult::Measured(self.0.measure(columns, [], end))
     }
 }

@@ -50,8 +50,9 @@ fn consistent_cut() -> impl Checker<Snapshot> {
                 for (&sender, (sent, recorded)) in &*cut {
                     if state.received.get(&(node, sender)) >= Some(sent) {
                         let message = format!(
-                            "snapshot {snapshot} includes a transfer that node {} received, but that node {} had not sent",
-                            node.0, sender.0
+                            "snapshot {snapshot} includes a transfer that {} received, but that {} had not sent",
+                            node.named(),
+                            sender.named()
                         );
                         return cx.conflict(**recorded, &[node, sender], message);
                     }
@@ -109,7 +110,7 @@ fn termination(nodes: u32) -> impl Checker<Snapshot> {
         },
         |(snapshot, node), _, status| {
             let status = status.describe("completed", "did not complete");
-            format!("snapshot {snapshot} {status} at node {}", node.0).into()
+            format!("snapshot {snapshot} {status} at {}", node.named()).into()
         },
     )
 }

@@ -90,8 +90,8 @@ impl EventualStrongAccuracy {
     }
 
     fn violation(since: Moment, observer: NodeId, suspect: NodeId, verb: &str) -> CheckResult {
-        let (observer_id, suspect_id) = (observer.0, suspect.0);
-        let message = format!("node {observer_id} {verb} node {suspect_id}, which is correct");
+        let (observer_id, suspect_id) = (observer.named(), suspect.named());
+        let message = format!("{observer_id} {verb} {suspect_id}, which is correct");
         CheckResult::Violated(Violation::new(since, &[observer], message))
     }
 }
@@ -130,9 +130,9 @@ impl<G: Guarantee> Property<Detector<G>> for EventualStrongAccuracy {
             return Self::violation(last.since, last.observer, last.suspect, &verb);
         }
         if let Some((suspect, observer, _)) = first {
-            let (observer, suspect) = (observer.0, suspect.0);
+            let (observer, suspect) = (observer.named(), suspect.named());
             return CheckResult::Pending(format!(
-                "node {observer} suspected node {suspect} when the run ended"
+                "{observer} suspected {suspect} when the run ended"
             ));
         }
         CheckResult::Held(match self.revoked {

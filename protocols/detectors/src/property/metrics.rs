@@ -4,13 +4,13 @@
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec;
 
-use kernel::histogram::Histogram;
 use kernel::id::NodeId;
 use kernel::port::Guarantee;
 use kernel::property::{
     CheckResult, FailurePattern, MeasuredValue, Measurement, Metric, Moment, Observation, Property,
     RunEnd, Violation,
 };
+use kernel::property::{Column, Operations, Sample};
 use kernel::time::SimTime;
 
 use crate::port::{Detector, DetectorEvent};
@@ -28,9 +28,9 @@ pub struct DetectorMetrics {
     /// The start time of each current false suspicion, keyed by observer and suspect.
     false_suspicions: BTreeMap<(NodeId, NodeId), SimTime>,
     mistakes: BTreeMap<(NodeId, NodeId), u64>,
-    first_detection: Histogram,
-    detection: Histogram,
-    mistake_durations: Histogram,
+    first_detection: Operations<()>,
+    detection: Operations<()>,
+    mistake_durations: Operations<()>,
 }
 
 impl DetectorMetrics {
@@ -55,17 +55,18 @@ impl DetectorMetrics {
     }
 
     fn on_crash(&mut self, node: NodeId, moment: Moment) {
+        self.suspicions.retain(|(_, observer)| *observer != node);
         let before = self.false_suspicions.clone();
         let has_left = self.failures.is_absent(node);
         for ((observer, suspect), since) in before {
             // An observer that already suspects the crashed node has a detection time of zero. The crashed node's own
             // suspicions end.
             if suspect == node && !has_left {
-                self.detection.add(moment.at, moment);
+                self.detection.record(moment.at, moment, [Sample::Elapsed]);
             }
             if suspect == node || observer == node {
                 self.false_suspicions.remove(&(observer, suspect));
-                self.mistake_durations.add(since, moment);
+                self.mistake_durations.record(since, moment, [Sample::Elapsed]);
             }
         }
         // Leaving the group is not a crash, so there is nothing to detect.
@@ -76,9 +77,9 @@ impl DetectorMetrics {
 
     fn on_suspect(&mut self, observer: NodeId, suspect: NodeId, moment: Moment) {
         if let Some((since, is_detected)) = self.down.get_mut(&suspect) {
-            self.detection.add(*since, moment);
+            self.detection.record(*since, moment, [Sample::Elapsed]);
             if !*is_detected {
-                self.first_detection.add(*since, moment);
+                self.first_detection.record(*since, moment, [Sample::Elapsed]);
             }
             *is_detected = true;
         } else if !self.failures.is_untrusted(suspect) && !self.failures.is_absent(suspect) {
@@ -95,16 +96,20 @@ impl<G: Guarantee> Property<Detector<G>> for DetectorMetrics {
         observation: &Observation<'_, Detector<G>>,
     ) -> Result<(), Violation> {
         self.failures.observe(moment, observation);
+        for table in [&mut self.first_detection, &mut self.detection, &mut self.mistake_durations] {
+            table.observe(moment, observation);
+        }
         match *observation {
             Observation::Indicated(observer, _) if self.failures.is_untrusted(observer) => (),
-            Observation::Indicated(observer, DetectorEvent::Suspect(suspect)) => {
-                self.suspicions.insert((*suspect, observer));
+            Observation::Indicated(observer, DetectorEvent::Suspect(suspect))
+                if self.suspicions.insert((*suspect, observer)) =>
+            {
                 self.on_suspect(observer, *suspect, moment);
             }
             Observation::Indicated(observer, DetectorEvent::Restore(suspect)) => {
                 self.suspicions.remove(&(*suspect, observer));
                 if let Some(since) = self.false_suspicions.remove(&(observer, *suspect)) {
-                    self.mistake_durations.add(since, moment);
+                    self.mistake_durations.record(since, moment, [Sample::Elapsed]);
                 }
             }
             Observation::Crashed(node) => self.on_crash(node, moment),
@@ -117,30 +122,35 @@ impl<G: Guarantee> Property<Detector<G>> for DetectorMetrics {
     }
 
     fn finish(&mut self, end: &RunEnd) -> CheckResult {
-        let mut measurements = vec![
-            Measurement {
-                name: "mistakes",
-                value: MeasuredValue::CountPerPair(self.mistakes.clone()),
-            },
-            Measurement::durations("mistake_duration", &self.mistake_durations),
-            Measurement::durations("detection_time", &self.detection),
-            Measurement::durations("first_detection", &self.first_detection),
-        ];
+        let mut measurements = vec![Measurement {
+            name: "mistakes",
+            value: MeasuredValue::CountPerPair(self.mistakes.clone()),
+        }];
         let (mut undetected, mut unnoticed) = (vec![], vec![]);
         for (crashed, (since, is_detected)) in &self.down {
             let suspects = |node: &NodeId| self.suspicions.contains(&(*crashed, *node));
-            let observers = || self.failures.correct(self.nodes);
+            let observers =
+                || (0..self.nodes).map(NodeId).filter(|it| self.failures.will_be_correct(*it));
             undetected.extend(observers().filter(|it| !suspects(it)).map(|_| *since));
             unnoticed
                 .extend((!is_detected && !observers().any(|it| suspects(&it))).then_some(*since));
         }
-        measurements.extend(Measurement::pending(
-            "mistake_duration",
-            self.false_suspicions.values().copied(),
+        let mistaken = self.false_suspicions.values().copied();
+        measurements.extend(self.mistake_durations.measure(
+            [("mistake_duration", Column::Latency)],
+            mistaken,
             end,
         ));
-        measurements.extend(Measurement::pending("detection_time", undetected, end));
-        measurements.extend(Measurement::pending("first_detection", unnoticed, end));
+        measurements.extend(self.detection.measure(
+            [("detection_time", Column::Latency)],
+            undetected,
+            end,
+        ));
+        measurements.extend(self.first_detection.measure(
+            [("first_detection", Column::Latency)],
+            unnoticed,
+            end,
+        ));
         CheckResult::Measured(measurements)
     }
 }
@@ -173,7 +183,7 @@ mod tests {
             metrics.mistakes.len()
         });
         assert_eq!(mistakes.collect::<Vec<_>>(), [0, 0, 0, 0, 0, 1]);
-        assert_eq!(metrics.detection.count(), 0);
+        assert_eq!(metrics.detection.totals()[0].durations.count(), 0);
     }
 
     #[test]
@@ -190,7 +200,8 @@ mod tests {
         observe(30, Observation::Crashed(n2));
         observe(37, Observation::Indicated(n0, &DetectorEvent::Suspect(n2)));
         assert_eq!(metrics.mistakes, BTreeMap::from([((n0, n2), 1), ((n1, n2), 1)]));
-        let ms = |times: &Histogram| {
+        let ms = |table: &Operations<()>| {
+            let [times] = table.totals().map(|it| it.durations);
             let ends = [times.min(), times.max()];
             ends.map(|time| time.map(|time| time.as_nanos() / 1_000_000))
         };
@@ -212,6 +223,9 @@ mod tests {
             let at = SimTime::ZERO;
             assert_eq!(metrics.observe(Moment { at, event }, observation), Ok(()));
         }
-        assert_eq!((metrics.mistakes.len(), metrics.detection.count()), (1, 0));
+        assert_eq!(
+            (metrics.mistakes.len(), metrics.detection.totals()[0].durations.count()),
+            (1, 0)
+        );
     }
 }

@@ -32,10 +32,9 @@ impl<G: Guarantee> Property<Detector<G>> for StrongAccuracy {
         {
             // A process that has recovered still counts as having crashed.
             if self.failures.is_up_and_honest(*suspect) && !self.failures.has_crashed(*suspect) {
-                let (observer_id, suspect_id) = (observer.0, suspect.0);
-                let message = format!(
-                    "node {observer_id} suspected node {suspect_id}, which had not crashed"
-                );
+                let (observer_id, suspect_id) = (observer.named(), suspect.named());
+                let message =
+                    format!("{observer_id} suspected {suspect_id}, which had not crashed");
                 return Err(Violation::new(moment, &[observer], message));
             }
             self.suspicions += 1;

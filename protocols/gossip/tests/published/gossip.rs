@@ -81,15 +81,12 @@ fn epidemic(measurements: &[Measurement], counters: &Counters, nodes: u32) -> Ep
         let measurement = measurements.iter().find(|measurement| measurement.name == name);
         match measurement.map(|measurement| &measurement.value) {
             Some(MeasuredValue::Count(count)) => *count as f64,
-            Some(
-                MeasuredValue::Ratio { numerator, denominator }
-                | MeasuredValue::RatioOverCorrect { numerator, denominator, .. },
-            ) => *numerator as f64 / *denominator as f64,
+            Some(MeasuredValue::Ratio { numerator, denominator }) => {
+                *numerator as f64 / *denominator as f64
+            }
             Some(
                 MeasuredValue::Durations(_)
-                | MeasuredValue::Pending(_)
-                | MeasuredValue::Abandoned(_)
-                | MeasuredValue::Failed(_)
+                | MeasuredValue::Windows(_)
                 | MeasuredValue::CountPerPair(_),
             )
             | None => 0.0,

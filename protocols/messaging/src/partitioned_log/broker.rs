@@ -15,6 +15,7 @@ use alloc::vec;
 use alloc::vec::Vec;
 use core::marker::PhantomData;
 
+use crate::TransactionId;
 use kernel::prelude::*;
 use kernel::wire;
 use macros::payload;
@@ -100,6 +101,7 @@ pub struct Broker<Q> {
     claims: Claims,
     /// Offsets of the fetches that are waiting for new records, by group and partition.
     pending_fetches: BTreeMap<(u8, u32), u64>,
+    last_transaction: TransactionId,
     /// Last reported value of the `lag` gauge.
     reported_lag: Option<u64>,
     /// Last reported value of the `log_bytes` gauge.
@@ -117,6 +119,7 @@ impl<Q> Broker<Q> {
             groups: BTreeMap::new(),
             claims: Claims::default(),
             pending_fetches: BTreeMap::new(),
+            last_transaction: TransactionId::default(),
             reported_lag: None,
             reported_bytes: None,
             link: PhantomData,
@@ -138,6 +141,7 @@ impl<Q: AtLeast<FairLoss>> Protocol for Broker<Q> {
                 self.groups = groups.map(|group_number| (group_number, new_group())).collect();
                 self.claims = Claims::new(boot.incarnation);
                 self.store = boot.disk;
+                self.last_transaction = TransactionId { epoch: boot.incarnation, seq: 0 };
                 if self.settings.commit_mode == CommitMode::WithResult && boot.incarnation > 0 {
                     // The broker may have crashed after it persisted a result but before it reported the result. Only
                     // the last commit in each partition can be affected, because a consumer waits for each commit to
@@ -146,7 +150,7 @@ impl<Q: AtLeast<FairLoss>> Protocol for Broker<Q> {
                         epoch: boot.incarnation,
                         partition: self.settings.partition,
                     });
-                    Self::report_results(self.store.last_results(), fx);
+                    self.report_results(self.store.last_results(), fx);
                     self.report_counts(self.store.counts(), fx);
                 }
             }
@@ -341,8 +345,8 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         if !self.store.has_accepted(id) {
             let partition = self.settings.partition;
             fx.indicate(match partition {
-                Some(partition) => MessageEvent::ReplayReceived { replay, partition },
-                None => MessageEvent::Replayed { replay, partition },
+                Some(partition) => MessageEvent::ReplayReceived { id, replay, partition },
+                None => MessageEvent::Replayed { id, replay, partition },
             });
             let mut changes = vec![LogChange::Replayed { id, replay }];
             if replay.start_offset == 0 {
@@ -356,7 +360,7 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
             self.write(changes, fx);
             // An output waits only for the writes before it, and the write of a deposed leader never commits.
             if partition.is_some() {
-                fx.indicate(MessageEvent::Replayed { replay, partition });
+                fx.indicate(MessageEvent::Replayed { id, replay, partition });
             }
             self.report_counts(self.store.counts(), fx);
             let groups = self.settings.groups.numbers();
@@ -560,6 +564,12 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
                 let new_counts = self.store.counts().incremented(group_number, new_counts);
                 let mut changes = vec![LogChange::Committed(group_number, from, end_offset)];
                 changes.extend(new_counts.iter().map(LogChange::CountUpdated));
+                self.last_transaction.seq += 1;
+                changes.push(LogChange::Transaction(
+                    group_number,
+                    from.partition,
+                    self.last_transaction,
+                ));
                 let output_partition = self.settings.groups.output_partition(from.partition);
                 let outputs = self
                     .store
@@ -567,7 +577,7 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
                     .filter_map(|(_, record)| Some((output_partition?, record.clone())));
                 self.append(outputs.collect(), changes, fx);
                 let records = self.store.read(from, end_offset);
-                Self::report_results(
+                self.report_results(
                     records.map(|(position, record)| (group_number, position, record)),
                     fx,
                 );
@@ -586,12 +596,14 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
 
     /// Reports `records` as processed. Their results must already have been written.
     fn report_results<'a>(
+        &self,
         records: impl Iterator<Item = (u8, PartitionOffset, &'a LogRecord)>,
         fx: &mut impl Effects<Self>,
     ) {
         for (group, position, LogRecord { id, key, .. }) in records {
             let (id, key) = (id.for_group(group), key.clone());
-            fx.indicate(MessageEvent::Read { id, key, position });
+            let transaction = self.store.last_transaction(group, position.partition);
+            fx.indicate(MessageEvent::Read { id, key, position, transaction });
         }
     }
 

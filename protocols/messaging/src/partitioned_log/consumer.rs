@@ -262,9 +262,9 @@ fn check_bounded_buffer<Q: AtLeast<FairLoss>>(
         for (partition, batch) in &member.partitions {
             let record_count = batch.records.len();
             if record_count > limit as usize {
-                let node = process.node.0;
+                let node = process.node.named();
                 return Err(format!(
-                    "node {node} holds {record_count} records of p{partition}, but the batch size is {limit}"
+                    "{node} holds {record_count} records of p{partition}, but the batch size is {limit}"
                 ));
             }
         }
@@ -735,7 +735,7 @@ impl<Q: AtLeast<FairLoss>> LogConsumer<Q> {
             }
             let id = id.for_group(group);
             let position = PartitionOffset { partition, offset };
-            fx.indicate(MessageEvent::Read { id, key, position });
+            fx.indicate(MessageEvent::Read { id, key, position, transaction: None });
         }
     }
 

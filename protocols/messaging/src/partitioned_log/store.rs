@@ -4,6 +4,7 @@ use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::fmt;
 
+use crate::TransactionId;
 use base::seen::SeenSet;
 use kernel::prelude::*;
 use macros::payload;
@@ -31,6 +32,8 @@ pub struct LogStore {
     /// compaction removes them, so that a broker can report their results again after a failover. Each entry holds at
     /// most one batch and does not count toward the size of the log.
     saved_results: BTreeMap<(u8, u32), Vec<(u64, LogRecord)>>,
+    /// The transaction of the latest results, by group and partition.
+    transactions: BTreeMap<(u8, u32), TransactionId>,
 }
 
 /// A change to the store.
@@ -60,6 +63,8 @@ pub enum LogChange {
     CountUpdated(KeyCount),
     /// The `Produce` request with this ID was accepted. The same write contains its records.
     Produced(MessageId),
+    /// The ID of the write that contains the results of a group in a partition.
+    Transaction(u8, u32, TransactionId),
 }
 
 impl fmt::Display for LogChange {
@@ -85,6 +90,7 @@ impl fmt::Display for LogChange {
             LogChange::Compacted(end) => write!(f, "compacted up to {end}"),
             LogChange::CountUpdated(count) => count.fmt(f),
             LogChange::Produced(id) => write!(f, "output {id}"),
+            LogChange::Transaction(.., id) => id.fmt(f),
         }
     }
 }
@@ -166,6 +172,12 @@ impl LogStore {
             let records = partition.read(from.offset, end);
             records.map(move |(offset, record)| (PartitionOffset { offset, ..from }, record))
         })
+    }
+
+    /// Returns the transaction of the latest results of a group in a partition.
+    #[must_use]
+    pub fn last_transaction(&self, group: u8, partition: u32) -> Option<TransactionId> {
+        self.transactions.get(&(group, partition)).copied()
     }
 
     /// Returns the records of the latest commit of each group in each partition.
@@ -282,6 +294,9 @@ impl Disk for LogStore {
                 if let Some(partition) = self.partitions.get_mut(&end.partition) {
                     partition.compact(end.offset);
                 }
+            }
+            LogChange::Transaction(group, partition, id) => {
+                _ = self.transactions.insert((group, partition), id)
             }
             LogChange::CountUpdated(count) => self.counts.apply(count),
             LogChange::Produced(id) => {

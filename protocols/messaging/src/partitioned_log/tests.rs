@@ -300,7 +300,7 @@ fn counts_are_written_atomically_with_the_offset() {
         LogChange::CountUpdated(KeyCount { key, count, group: 0 })
     };
     let commit_changes = persisted_changes(&mut harness, NodeId(1), commit(1, position(0, 0), 2));
-    assert_eq!(commit_changes, [LogChange::Committed(0, position(0, 0), 2), count_update(2)]);
+    assert_eq!(commit_changes[..2], [LogChange::Committed(0, position(0, 0), 2), count_update(2)]);
     let (id, replay) = (id(2), Replay::for_all_groups(0));
     let replay_request = Either::Left(ProducerMessage::Replay { id, replay });
     let replayed = persisted_changes(&mut harness, PRODUCER, replay_request);

@@ -1,12 +1,14 @@
 //! Metrics for accepted messages: confirmation latency, throughput and retention time.
 
-use alloc::vec;
-
-use kernel::histogram::Histogram;
+use crate::ProducerId;
+use alloc::collections::BTreeMap;
+use base::seen::SeenSet;
 use kernel::property::{
     CheckResult, FailurePattern, Measurement, Metric, Moment, Observation, Property, RunEnd,
-    Stopwatch, Violation,
+    Violation,
 };
+use kernel::property::{Column, Operations, Sample};
+use kernel::time::SimTime;
 
 use crate::MessageId;
 use crate::port::{MessageEvent, Messaging, RemovalReason};
@@ -16,9 +18,11 @@ use crate::port::{MessageEvent, Messaging, RemovalReason};
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct AcceptanceMetrics {
     failures: FailurePattern,
-    published: Stopwatch<MessageId>,
-    unconfirmed: Stopwatch<MessageId>,
-    retention_time: Histogram,
+    unconfirmed: Operations<MessageId>,
+    /// The publish time of each stored message. It is no open operation, because a broker may retain it forever.
+    stored: BTreeMap<MessageId, SimTime>,
+    retention_times: Operations<()>,
+    confirmed: SeenSet<ProducerId>,
     accepted: u64,
 }
 
@@ -44,29 +48,27 @@ impl Property<Messaging> for AcceptanceMetrics {
         observation: &Observation<'_, Messaging>,
     ) -> Result<(), Violation> {
         self.failures.observe(moment, observation);
-        match observation {
-            Observation::Indicated(node, _) if self.failures.is_untrusted(*node) => (),
-            Observation::Indicated(_, MessageEvent::Published(id)) => {
-                self.published.restart(*id, moment.at);
-                self.unconfirmed.restart(*id, moment.at);
+        self.unconfirmed.observe(moment, observation);
+        self.retention_times.observe(moment, observation);
+        match *observation {
+            Observation::Indicated(node, _) if self.failures.is_untrusted(node) => (),
+            Observation::Indicated(node, &MessageEvent::Published(id)) => {
+                self.stored.entry(id).or_insert(moment.at);
+                self.unconfirmed.start(id, node, moment.at);
             }
             Observation::Indicated(_, MessageEvent::Rejected(id)) => {
-                self.published.cancel(id);
-                self.unconfirmed.cancel(id);
+                self.stored.remove(id);
+                self.unconfirmed.end(id, moment, [Sample::Failed]);
             }
             Observation::Indicated(_, MessageEvent::Accepted(id)) => {
-                self.accepted += 1;
-                self.published.lap(id, moment);
-                self.unconfirmed.cancel(id);
-            }
-            Observation::Crashed(node) => {
-                self.unconfirmed.abandon(moment, |id| id.producer.node == *node)
+                self.accepted += u64::from(self.confirmed.insert_from(id.producer, id.seq));
+                self.unconfirmed.end(id, moment, [Sample::Elapsed]);
             }
             Observation::Indicated(_, MessageEvent::Removed { id, reason, .. }) => {
-                if let (Some(published), RemovalReason::Deleted) =
-                    (self.published.cancel(id), reason)
+                if let (Some(published), RemovalReason::Deleted) = (self.stored.remove(id), reason)
                 {
-                    self.retention_time.add(published, moment);
+                    let age = Sample::Duration(moment.at.since(published));
+                    self.retention_times.record(moment.at, moment, [age]);
                 }
             }
             _ => (),
@@ -75,14 +77,14 @@ impl Property<Messaging> for AcceptanceMetrics {
     }
 
     fn finish(&mut self, end: &RunEnd) -> CheckResult {
-        let mut measurements = vec![
-            Measurement::durations("accept_latency", &self.published.durations),
-            Measurement::durations("retention_time", &self.retention_time),
-        ];
-        let rate = Measurement::per_second("accepted_per_second", self.accepted, end);
-        measurements.extend(rate);
-        measurements.extend(Measurement::abandoned("accept_latency", &self.unconfirmed.abandoned));
-        measurements.extend(Measurement::pending("accept_latency", self.unconfirmed.starts(), end));
+        let mut measurements =
+            self.unconfirmed.measure([("accept_latency", Column::Latency)], [], end);
+        measurements.extend(self.retention_times.measure(
+            [("retention_time", Column::Durations)],
+            [],
+            end,
+        ));
+        measurements.extend(Measurement::per_second("accepted_per_second", self.accepted, end));
         CheckResult::Measured(measurements)
     }
 }

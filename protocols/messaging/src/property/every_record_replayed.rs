@@ -36,11 +36,13 @@ pub(super) fn every_record_replayed() -> impl Checker<Messaging> {
                 MessageEvent::Partitioned { id, partition } => {
                     log.partitions.insert(*id, *partition);
                 }
-                MessageEvent::ReplayReceived { replay, partition } if replay.start_offset == 0 => {
+                MessageEvent::ReplayReceived { replay, partition, .. }
+                    if replay.start_offset == 0 =>
+                {
                     let copies = log.copies(Some(*partition)).collect();
                     log.unread.insert((node, Some(*partition), *replay), copies);
                 }
-                MessageEvent::Replayed { replay, partition } if replay.start_offset == 0 => {
+                MessageEvent::Replayed { replay, partition, .. } if replay.start_offset == 0 => {
                     let unread = log.unread.get(&(node, *partition, *replay));
                     for copy in
                         log.copies(*partition).filter(|it| replay.applies_to(it.producer.group()))

@@ -51,7 +51,10 @@ impl Property<Messaging> for EveryReplyReceived {
         let held = CheckResult::held(self.replied, "request");
         self.requested.finish(end, "request", held, |id, node, status| {
             let status = status.describe("received the reply", "did not receive a reply");
-            Description::about(id, format!("{id} was a request, and node {} {status}", node.node.0))
+            Description::about(
+                id,
+                format!("{id} was a request, and {} {status}", node.node.named()),
+            )
         })
     }
 }

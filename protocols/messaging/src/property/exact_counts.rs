@@ -10,9 +10,9 @@ use kernel::property::{
 };
 use kernel::text::Text;
 
-use super::repeat_tracker::RepeatTracker;
 use crate::port::{MessageEvent, Messaging, MessagingRequest};
 use crate::{MAX_QUEUES, MessageId};
+use kernel::property::FailurePattern;
 
 /// Checks that a stream processor that counts records by key eventually counts each record exactly once.
 ///
@@ -24,7 +24,10 @@ use crate::{MAX_QUEUES, MessageId};
 /// The property is not exercised if no node reports a count.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct ExactCounts {
-    repeat_tracker: RepeatTracker,
+    failures: FailurePattern,
+    /// The highest epoch in which each node has led a partition. The partition `None` stands for a log with only one leader.
+    epochs: BTreeMap<Option<u32>, BTreeMap<NodeId, u32>>,
+    reported: super::effects::ReportedEffects,
     /// The key of each producer's latest publish request.
     requested_keys: BTreeMap<NodeId, Text>,
     /// The key of each message that has been published but not accepted.
@@ -63,6 +66,13 @@ impl Counts {
 }
 
 impl ExactCounts {
+    /// Returns whether another node has replaced `node` as the leader of `partition`, possibly without its knowledge.
+    fn is_replaced(&self, node: NodeId, partition: Option<u32>) -> bool {
+        self.epochs
+            .get(&partition)
+            .is_some_and(|it| it.get(&node).is_some_and(|own| it.values().any(|other| other > own)))
+    }
+
     /// Adds or discharges the obligations for `key` after one of its counts changed at `node`.
     fn update_obligations(&mut self, key: &Text, node: NodeId, moment: Moment) {
         let default_group = self.groups.is_empty().then_some(0);
@@ -93,7 +103,7 @@ impl Property<Messaging> for ExactCounts {
         moment: Moment,
         observation: &Observation<'_, Messaging>,
     ) -> Result<(), Violation> {
-        self.repeat_tracker.observe(moment, observation);
+        self.failures.observe(moment, observation);
         self.inexact.observe(moment, observation, Exempt::Untrusted);
         match *observation {
             Observation::Requested(
@@ -102,7 +112,7 @@ impl Property<Messaging> for ExactCounts {
             ) => {
                 self.requested_keys.insert(node, publish.key.clone());
             }
-            Observation::Indicated(node, _) if self.repeat_tracker.is_untrusted(node) => (),
+            Observation::Indicated(node, _) if self.failures.is_untrusted(node) => (),
             Observation::Indicated(node, event) => match event {
                 MessageEvent::Published(id) => {
                     if let Some(key) = self.requested_keys.remove(&node) {
@@ -112,16 +122,14 @@ impl Property<Messaging> for ExactCounts {
                     }
                 }
                 MessageEvent::Accepted(id) => self.on_accepted(*id, node, moment),
-                MessageEvent::Counted { partition, .. }
-                | MessageEvent::TookOver { partition, .. }
-                    if self.repeat_tracker.is_replaced(node, *partition) => {}
+                MessageEvent::Counted { partition, .. } if self.is_replaced(node, *partition) => (),
                 MessageEvent::Counted { key, count, group, partition } => {
                     self.has_counts = true;
                     let counts = self.keys.entry(key.clone()).or_default();
                     counts.counted.insert((*group, *partition, node), *count);
                     self.update_obligations(key, node, moment);
                 }
-                MessageEvent::Read { id, key, .. } => {
+                MessageEvent::Read { id, key, .. } if self.reported.insert(node, event) => {
                     if !self.processed.insert(*id)
                         && let Some(counts) = self.keys.get_mut(key)
                     {
@@ -132,7 +140,14 @@ impl Property<Messaging> for ExactCounts {
                     let groups = queues.iter().filter_map(|it| it.checked_sub(MAX_QUEUES));
                     self.groups.extend(groups.filter(|group| *group > 0));
                 }
-                MessageEvent::TookOver { partition, .. } => {
+                MessageEvent::TookOver { epoch, partition } => {
+                    let epochs = self.epochs.entry(*partition).or_default();
+                    let is_new = epochs.values().all(|known| known < epoch);
+                    let own = epochs.entry(node).or_default();
+                    *own = (*own).max(*epoch);
+                    if !is_new {
+                        return Ok(());
+                    }
                     for counts in self.keys.values_mut() {
                         counts.counted.retain(|(_, of, _), _| of != partition);
                     }

@@ -58,8 +58,8 @@ impl Property<Messaging> for KeyOrder {
             let description = Description::about(
                 id,
                 format!(
-                    "node {} processed {id} after {last}, a later message with the same producer and key",
-                    node.0
+                    "{} processed {id} after {last}, a later message with the same producer and key",
+                    node.named()
                 ),
             );
             return Err(Violation {

@@ -1,24 +1,23 @@
 //! Metrics for processed messages: end-to-end latency, throughput, delivery attempts and dead letters.
 
-use alloc::vec;
-
 use kernel::property::{
-    CheckResult, Measurement, Metric, Moment, Observation, Property, RunEnd, Stopwatch, Violation,
+    CheckResult, Measurement, Metric, Moment, Observation, Property, RunEnd, Violation,
 };
+use kernel::property::{Column, Operations, Sample};
 
-use super::repeat_tracker::RepeatTracker;
+use super::effects::ReportedEffects;
 use crate::MessageId;
 use crate::port::{MessageEvent, Messaging, RemovalReason};
+use kernel::property::FailurePattern;
 
 /// An observer that measures message processing. It stores the publish time of each message in flight.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct MessageMetrics {
-    repeat_tracker: RepeatTracker,
-    published: Stopwatch<MessageId>,
+    failures: FailurePattern,
+    reported: ReportedEffects,
+    published: Operations<MessageId, 3>,
     effects: u64,
     processed: u64,
-    dead_letters: u64,
-    deliveries: u64,
 }
 
 impl MessageMetrics {
@@ -50,19 +49,20 @@ impl Property<Messaging> for MessageMetrics {
         moment: Moment,
         observation: &Observation<'_, Messaging>,
     ) -> Result<(), Violation> {
-        self.repeat_tracker.observe(moment, observation);
+        self.failures.observe(moment, observation);
+        self.published.observe(moment, observation);
         match observation {
-            Observation::Indicated(node, _) if self.repeat_tracker.is_untrusted(*node) => (),
+            Observation::Indicated(node, _) if self.failures.is_untrusted(*node) => (),
             Observation::Indicated(_, MessageEvent::Published(id)) => {
-                self.published.restart(*id, moment.at);
+                self.published.start(*id, None, moment.at)
             }
             Observation::Indicated(_, MessageEvent::Rejected(id)) => {
-                self.published.cancel(id);
+                self.published.end(id, moment, [Sample::Failed, Sample::None, Sample::None]);
             }
             Observation::Indicated(_, MessageEvent::Routed { id, queues }) => {
                 if let Some(published) = self.published.cancel(id) {
                     for queue in queues {
-                        self.published.restart(id.in_queue(*queue), published);
+                        self.published.start(id.in_queue(*queue), None, published);
                     }
                 }
             }
@@ -70,26 +70,28 @@ impl Property<Messaging> for MessageMetrics {
                 node,
                 event @ (MessageEvent::Processed { id, .. } | MessageEvent::Read { id, .. }),
             ) => {
-                let is_new = matches!(event, MessageEvent::Processed { is_recovered: false, .. })
-                    || !self.repeat_tracker.may_repeat(*node, *id, moment);
-                self.effects += u64::from(is_new || self.published.is_running(id));
-                // Measure only the first processing. Later ones are duplicates or replays.
-                if self.published.stop(id, moment) {
-                    self.processed += 1;
-                    self.deliveries += match event {
-                        MessageEvent::Processed { attempt, .. } => u64::from(*attempt),
-                        _ => 1,
-                    };
-                }
+                let attempts = match event {
+                    MessageEvent::Processed { attempt, .. } => *attempt,
+                    _ => 1,
+                };
+                // Only the first processing ends the operation. Later ones are duplicates or replays.
+                let is_first = self.published.end(
+                    id,
+                    moment,
+                    [Sample::Elapsed, Sample::of(attempts), Sample::of(false)],
+                );
+                self.processed += u64::from(is_first);
+                self.effects += u64::from(self.reported.insert(*node, event));
             }
-            Observation::Indicated(_, MessageEvent::Removed { id, reason, failures })
-                if *reason != RemovalReason::Compacted =>
-            {
-                let is_known = self.published.cancel(id).is_some();
-                if is_known && *reason == RemovalReason::DeadLettered {
-                    self.dead_letters += 1;
-                    self.deliveries += u64::from(*failures);
-                }
+            Observation::Indicated(_, MessageEvent::Removed { id, reason, failures }) => {
+                let samples = match reason {
+                    RemovalReason::Compacted => return Ok(()),
+                    RemovalReason::DeadLettered => {
+                        [Sample::Failed, Sample::of(*failures), Sample::of(true)]
+                    }
+                    _ => [Sample::Failed, Sample::None, Sample::None],
+                };
+                self.published.end(id, moment, samples);
             }
             _ => (),
         }
@@ -97,19 +99,14 @@ impl Property<Messaging> for MessageMetrics {
     }
 
     fn finish(&mut self, end: &RunEnd) -> CheckResult {
-        let attempted = self.processed + self.dead_letters;
-        let mut measurements = vec![
-            Measurement::durations("end_to_end_latency", &self.published.durations),
-            Measurement::count("effects", self.effects),
+        let columns = [
+            ("end_to_end_latency", Column::Latency),
+            ("deliveries_per_message", Column::Ratio),
+            ("dead_letter_ratio", Column::Ratio),
         ];
-        let ratios = [
-            Measurement::per_second("processed_per_second", self.processed, end),
-            Measurement::ratio("deliveries_per_message", self.deliveries, attempted),
-            Measurement::ratio("dead_letter_ratio", self.dead_letters, attempted),
-        ];
-        let pending = ["end_to_end_latency", "deliveries_per_message", "dead_letter_ratio"]
-            .map(|name| Measurement::pending(name, self.published.starts(), end));
-        measurements.extend(ratios.into_iter().chain(pending).flatten());
+        let mut measurements = self.published.measure(columns, [], end);
+        measurements.push(Measurement::count("effects", self.effects));
+        measurements.extend(Measurement::per_second("processed_per_second", self.processed, end));
         CheckResult::Measured(measurements)
     }
 }

@@ -11,6 +11,7 @@
 
 mod acceptance_metrics;
 mod dual_write;
+mod effects;
 mod every_publish_answered;
 mod every_record_replayed;
 mod every_reply_received;
@@ -22,7 +23,6 @@ mod no_early_event;
 mod no_leaked_field;
 mod no_lost_message;
 mod partition_order;
-mod repeat_tracker;
 #[cfg(test)]
 mod tests;
 

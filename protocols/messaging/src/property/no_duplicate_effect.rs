@@ -1,35 +1,52 @@
 //! The `no_duplicate_effect` property.
 
-use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::collections::BTreeMap;
 use alloc::format;
-use alloc::vec::Vec;
 
-use kernel::id::NodeId;
 use kernel::property::{
     CheckResult, Description, Ignored, Moment, Observation, Property, RunEnd, Violation,
 };
 
-use super::repeat_tracker::RepeatTracker;
+use super::effects::ReportedEffects;
 use crate::port::{MessageEvent, Messaging};
 use crate::{MessageId, Replay};
+use kernel::property::FailurePattern;
 
 /// Checks that each message is processed at most once per queue or consumer group.
 ///
-/// After a replay, each earlier message in its range may be processed once more. A node may also report an earlier
-/// result again at the moment it recovers or becomes leader, or at any time after another node replaces it as leader.
-/// A queue consumer may repeat only an effect that it has reported itself and recovered from its inbox.
+/// After a replay, each earlier message in its range may be processed once more. A repeated report of a stored result is no
+/// new effect.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct NoDuplicateEffect {
-    repeat_tracker: RepeatTracker,
+    failures: FailurePattern,
     /// For each message, the last moment at which it was processed and the number of times that it was processed.
     processed: BTreeMap<MessageId, (Ignored<Moment>, usize)>,
-    /// The message, node and inbox position of each `Processed` event.
-    reported: BTreeSet<(MessageId, NodeId, u64)>,
-    /// The replays that may have started, each with its partition.
-    replays: Vec<(Replay, Option<u32>)>,
-    /// The number of replays that had started when each message was published. Messages that precede all replays have
-    /// no entry.
-    replays_before: BTreeMap<MessageId, usize>,
+    reported: ReportedEffects,
+    /// The partition that the producer chose for each record, if any.
+    partitions: BTreeMap<MessageId, u32>,
+    /// The replays that may have started, by request and partition, each with the number of its latest report.
+    replays: BTreeMap<(MessageId, Option<u32>), (Replay, u64)>,
+    replay_reports: u64,
+    /// The value of `replay_reports` when each message was published, unless it was 0.
+    reports_before: BTreeMap<MessageId, u64>,
+}
+
+impl NoDuplicateEffect {
+    fn on_replay(&mut self, id: MessageId, partition: Option<u32>, replay: Replay) {
+        self.replay_reports += 1;
+        self.replays.insert((id, partition), (replay, self.replay_reports));
+    }
+
+    /// Returns the number of replays that can redeliver the message at `offset`.
+    fn replay_count(&self, id: MessageId, offset: u64) -> usize {
+        let before = self.reports_before.get(&id.in_queue(0)).copied().unwrap_or(0);
+        let partition = self.partitions.get(&id.in_queue(0)).copied();
+        let replays = self.replays.iter().filter(|((_, scope), (replay, report))| {
+            (*scope == partition && *report > before)
+                && (replay.applies_to(id.producer.group()) && replay.start_offset <= offset)
+        });
+        replays.count()
+    }
 }
 
 impl Property<Messaging> for NoDuplicateEffect {
@@ -38,65 +55,48 @@ impl Property<Messaging> for NoDuplicateEffect {
         moment: Moment,
         observation: &Observation<'_, Messaging>,
     ) -> Result<(), Violation> {
-        self.repeat_tracker.observe(moment, observation);
+        self.failures.observe(moment, observation);
         let Observation::Indicated(node, event) = *observation else {
             return Ok(());
         };
-        match event {
-            _ if self.repeat_tracker.is_untrusted(node) => Ok(()),
-            MessageEvent::Replayed { replay, partition: None } => {
-                self.replays.push((*replay, None));
-                Ok(())
+        match *event {
+            MessageEvent::Partitioned { id, partition } => {
+                _ = self.partitions.insert(id, partition)
             }
-            MessageEvent::ReplayReceived { replay, partition } => {
-                self.replays.push((*replay, Some(*partition)));
-                Ok(())
+            _ if self.failures.is_untrusted(node) => (),
+            MessageEvent::Replayed { id, replay, partition: None } => {
+                self.on_replay(id, None, replay)
             }
-            MessageEvent::Published(id) => {
-                if !self.replays.is_empty() {
-                    self.replays_before.insert(*id, self.replays.len());
-                }
-                Ok(())
+            MessageEvent::ReplayReceived { id, replay, partition } => {
+                self.on_replay(id, Some(partition), replay)
             }
-            MessageEvent::Processed { id, .. } | MessageEvent::Read { id, .. } => {
-                let known = self.processed.get(id).copied();
-                let is_new_effect = matches!(event, MessageEvent::Processed { inbox_position, is_recovered, .. }
-                    if self.reported.insert((*id, node, *inbox_position)) || !is_recovered);
-                if known.is_some()
-                    && !is_new_effect
-                    && self.repeat_tracker.may_repeat(node, *id, moment)
-                {
-                    return Ok(());
-                }
+            MessageEvent::Published(id) if self.replay_reports > 0 => {
+                self.reports_before.entry(id).or_insert(self.replay_reports);
+            }
+            MessageEvent::Processed { id, .. } | MessageEvent::Read { id, .. }
+                if self.reported.insert(node, event) =>
+            {
+                let known = self.processed.get(&id).copied();
                 let times = known.map_or(0, |(_, times)| times) + 1;
-                self.processed.insert(*id, (Ignored(moment), times));
-                let before = self.replays_before.get(&id.in_queue(0));
-                let partition = self.repeat_tracker.partition_of(*id);
+                self.processed.insert(id, (Ignored(moment), times));
                 let offset = match event {
                     MessageEvent::Read { position, .. } => position.offset,
                     _ => u64::MAX,
                 };
-                let replays = self.replays.iter().skip(before.copied().unwrap_or(0)).filter(
-                    |(replay, scope)| {
-                        *scope == partition
-                            && replay.applies_to(id.producer.group())
-                            && replay.start_offset <= offset
-                    },
-                );
-                if times <= 1 + replays.count() {
-                    return Ok(());
+                if times > 1 && times > 1 + self.replay_count(id, offset) {
+                    let message = format!(
+                        "{} processed {id}, which had already been processed",
+                        node.named()
+                    );
+                    return Err(Violation {
+                        conflicts_with: known.map(|(before, _)| before.0),
+                        ..Violation::new(moment, &[node], Description::about(id, message))
+                    });
                 }
-                let description = Description::about(
-                    id,
-                    format!("node {} processed {id}, which had already been processed", node.0),
-                );
-                Err(Violation {
-                    conflicts_with: known.map(|(before, _)| before.0),
-                    ..Violation::new(moment, &[node], description)
-                })
             }
-            _ => Ok(()),
+            _ => (),
         }
+        Ok(())
     }
 
     fn finish(&mut self, _: &RunEnd) -> CheckResult {

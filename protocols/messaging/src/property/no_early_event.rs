@@ -37,8 +37,9 @@ pub(super) fn no_early_event() -> impl Checker<Messaging> {
                     let description = Description::about(
                         id,
                         format!(
-                            "node {} processed {id} before node {} had committed its state change",
-                            node.0, producer.0
+                            "{} processed {id} before {} had committed its state change",
+                            node.named(),
+                            producer.named()
                         ),
                     );
                     return cx.violation(&[node, producer], description);

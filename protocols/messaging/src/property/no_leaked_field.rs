@@ -19,8 +19,8 @@ pub(super) fn no_leaked_field() -> impl Checker<Messaging> {
                 let description = Description::about(
                     id,
                     format!(
-                        "node {} received the field {field} in {id}, which it is not permitted to see",
-                        node.0
+                        "{} received the field {field} in {id}, which it is not permitted to see",
+                        node.named()
                     ),
                 );
                 return cx.violation(&[node, id.producer.node], description);

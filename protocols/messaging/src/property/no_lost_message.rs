@@ -4,14 +4,13 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::vec::Vec;
 
-use base::seen::SeenSet;
 use kernel::property::{
     CheckResult, Description, Exempt, FailurePattern, Moment, Obligations, Observation, Property,
     RunEnd, Violation,
 };
 
+use crate::MessageId;
 use crate::port::{MessageEvent, Messaging, RemovalReason};
-use crate::{MessageId, ProducerId};
 
 /// Checks that every message that a producer reports as accepted is eventually processed, expired, dropped or
 /// dead-lettered, in each queue to which it was routed.
@@ -20,103 +19,61 @@ use crate::{MessageId, ProducerId};
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct NoLostMessage {
     failures: FailurePattern,
-    /// The copies that are published but neither accepted nor completed, by message ID and queue number. A copy is
-    /// completed when it is processed, expired, dropped or dead-lettered.
-    published: BTreeSet<(MessageId, u8)>,
-    /// The copies that are accepted but not completed.
+    /// The messages that are published and not settled.
+    open: BTreeMap<MessageId, Reports>,
     accepted: Obligations<MessageId>,
-    /// The numbers of all queues to which messages have been routed.
-    queues: BTreeSet<u8>,
-    /// Copies that a consumer has processed. If such a copy is routed to the same queue again, the consumer's inbox
-    /// drops it silently.
-    processed: SeenSet<ProducerId>,
-    /// The queues to which each dead-lettered copy moved.
-    moved: BTreeMap<MessageId, Vec<u8>>,
     completed: u64,
 }
 
-impl NoLostMessage {
-    /// Moves the obligations of a message to `queues`. If `id` identifies a copy, only that copy moves. If `id`
-    /// identifies the message itself, the copies in `queues` replace all existing copies.
-    fn on_route(&mut self, id: MessageId, queues: &[u8], moment: Moment) {
-        self.queues.extend(queues);
-        let from: Vec<u8> = match id.producer.queue {
-            0 => self.queues.iter().copied().chain([0]).collect(),
-            queue => Vec::from([queue]),
-        };
-        // A deposed leader may repeat a `Routed` event. Do not reopen a copy that was completed after the original
-        // event.
-        let mut is_open = |queue: u8| {
-            let id = id.in_queue(queue);
-            self.published.contains(&copy(id)) || self.accepted.data_mut(&id).is_some()
-        };
-        let moves = |queue: &u8| {
-            is_open(*queue) && (*queue == id.producer.queue || !queues.contains(queue))
-        };
-        if !from.iter().any(moves) {
-            return;
+/// The reports about one message. They only grow, so a repeated one changes nothing. Queue 0 stands for the message itself.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+struct Reports {
+    /// The source and the destinations of each move. After a failover, two brokers can disagree on the moves of a copy.
+    moves: BTreeSet<(u8, Vec<u8>)>,
+    /// The queues whose copy was processed, expired, dropped or dead-lettered.
+    completed: BTreeSet<u8>,
+}
+
+impl Reports {
+    /// Returns the queues whose copy is completed, or has moved to queues whose copies are all settled.
+    fn settled(&self) -> BTreeSet<u8> {
+        let mut settled = self.completed.clone();
+        while let Some((from, _)) = self
+            .moves
+            .iter()
+            .find(|(from, to)| !settled.contains(from) && to.iter().all(|it| settled.contains(it)))
+        {
+            settled.insert(*from);
         }
-        if id.producer.queue != 0 {
-            self.moved.insert(id, queues.to_vec());
-        }
-        let mut was_published = false;
-        // Moving to another queue does not restart the deadline.
-        let mut accepted_since = None;
-        for queue in from {
-            let id = id.in_queue(queue);
-            was_published |= self.published.remove(&copy(id));
-            let since = self.accepted.take(&id).map(|pending| pending.since.0);
-            accepted_since = accepted_since.into_iter().chain(since).min();
-        }
-        let mut is_pending = false;
-        for queue in queues {
-            let id = id.in_queue(*queue);
-            if self.processed.contains_from(id.producer, id.seq) {
-                continue;
-            }
-            is_pending = true;
-            if let Some(since) = accepted_since {
-                self.accepted.add(id, since, id.producer.node, ());
-            } else if was_published {
-                self.published.insert(copy(id));
-            }
-        }
-        // If every destination has already processed the message, add the obligation and discharge it immediately.
-        // Simply dropping it would skip the check of its deadline.
-        if let Some(since) = accepted_since.filter(|_| !is_pending) {
-            self.accepted.add(id, since, id.producer.node, ());
-            self.accepted.discharge(&id, moment);
-        }
+        settled
     }
 
-    /// Marks a copy as completed, and returns whether it was pending.
-    ///
-    /// After a failover, the deposed broker may report moving a copy that the new broker still delivers from its
-    /// original queue. Completing that copy also completes the copies in the destination queues.
-    fn complete(&mut self, id: MessageId, moment: Moment) -> bool {
-        if self.published.remove(&copy(id)) | self.accepted.discharge(&id, moment) {
-            return true;
+    /// Returns the last queue on a path of copies that are not settled.
+    fn lost_in(&self) -> u8 {
+        let (mut excluded, mut queue) = (self.settled(), 0);
+        loop {
+            excluded.insert(queue);
+            let mut next =
+                self.moves.iter().filter(|(from, _)| *from == queue).flat_map(|(_, to)| to);
+            match next.find(|it| !excluded.contains(it)) {
+                Some(next) => queue = *next,
+                None => return queue,
+            }
         }
-        let mut was_pending = false;
-        for queue in self.moved.remove(&id).unwrap_or_default() {
-            was_pending |= self.complete(id.in_queue(queue), moment);
-        }
-        was_pending
-    }
-
-    /// Removes all copies of a message from `published` and returns their IDs.
-    fn take_published(&mut self, id: MessageId) -> Vec<MessageId> {
-        let mut copies = Vec::new();
-        while let Some(copy) = self.published.range((id, 0)..=(id, u8::MAX)).next().copied() {
-            self.published.remove(&copy);
-            copies.push(id.in_queue(copy.1));
-        }
-        copies
     }
 }
 
-const fn copy(id: MessageId) -> (MessageId, u8) {
-    (id.in_queue(0), id.producer.queue)
+impl NoLostMessage {
+    fn report(&mut self, copy: MessageId, moment: Moment, add: impl FnOnce(&mut Reports, u8)) {
+        let message = copy.in_queue(0);
+        let Some(reports) = self.open.get_mut(&message) else { return };
+        add(reports, copy.producer.queue);
+        if reports.settled().contains(&0) {
+            self.open.remove(&message);
+            self.accepted.discharge(&message, moment);
+            self.completed += 1;
+        }
+    }
 }
 
 impl Property<Messaging> for NoLostMessage {
@@ -128,49 +85,32 @@ impl Property<Messaging> for NoLostMessage {
         self.failures.observe(moment, observation);
         // A crash cancels nothing: after a restart, the producer can publish the messages in its outbox.
         self.accepted.observe(moment, observation, Exempt::Untrusted);
-        match *observation {
-            Observation::Indicated(node, _) if self.failures.is_untrusted(node) => (),
-            Observation::Indicated(node, event) => match event {
-                MessageEvent::Published(id) => {
-                    self.published.insert(copy(*id));
+        let Observation::Indicated(node, event) = *observation else { return Ok(()) };
+        match *event {
+            _ if self.failures.is_untrusted(node) => (),
+            MessageEvent::Published(id) => _ = self.open.entry(id).or_default(),
+            // A message can be settled before its producer receives the confirmation.
+            MessageEvent::Accepted(id) if self.open.contains_key(&id) => {
+                self.accepted.add(id, moment, node, ())
+            }
+            MessageEvent::Rejected(id) if self.accepted.data_mut(&id).is_none() => {
+                _ = self.open.remove(&id)
+            }
+            MessageEvent::Routed { id, ref queues } => self.report(id, moment, |reports, from| {
+                // A broker that has lost a copy must not withdraw it by routing the message again.
+                if from != 0 || reports.moves.first().is_none_or(|it| it.0 != 0) {
+                    reports.moves.insert((from, queues.clone()));
                 }
-                // A copy that was processed before the producer received the confirmation is no longer in `published`,
-                // so it gets no obligation.
-                MessageEvent::Accepted(id) => {
-                    for copy in self.take_published(*id) {
-                        self.accepted.add(copy, moment, node, ());
-                    }
-                }
-                MessageEvent::Rejected(id) => {
-                    self.take_published(*id);
-                }
-                MessageEvent::Routed { id, queues } => self.on_route(*id, queues, moment),
-                // A log deletes old records even if they are unread, so a deletion does not discharge the obligation.
-                MessageEvent::Removed {
-                    reason: RemovalReason::Deleted | RemovalReason::Compacted,
-                    ..
-                } => (),
-                MessageEvent::Processed { id, .. }
-                | MessageEvent::Read { id, .. }
-                | MessageEvent::Removed { id, .. } => {
-                    self.completed += u64::from(self.complete(*id, moment));
-                    if !matches!(event, MessageEvent::Removed { .. }) {
-                        self.processed.insert_from(id.producer, id.seq);
-                    }
-                }
-                MessageEvent::Replayed { .. }
-                | MessageEvent::ReplayReceived { .. }
-                | MessageEvent::Partitioned { .. }
-                | MessageEvent::Announced(_)
-                | MessageEvent::Committed(_)
-                | MessageEvent::Requested(_)
-                | MessageEvent::Replied(_)
-                | MessageEvent::Counted { .. }
-                | MessageEvent::Disclosed { .. }
-                | MessageEvent::TookOver { .. } => (),
-            },
-            Observation::Byzantine(node) | Observation::Excluded(node) => {
-                self.published.retain(|(id, _)| id.producer.node != node);
+            }),
+            // A log deletes old records even if they are unread, so a deletion settles nothing.
+            MessageEvent::Removed {
+                reason: RemovalReason::Deleted | RemovalReason::Compacted,
+                ..
+            } => (),
+            MessageEvent::Processed { id, .. }
+            | MessageEvent::Read { id, .. }
+            | MessageEvent::Removed { id, .. } => {
+                self.report(id, moment, |reports, queue| _ = reports.completed.insert(queue));
             }
             _ => (),
         }
@@ -180,6 +120,7 @@ impl Property<Messaging> for NoLostMessage {
     fn finish(&mut self, end: &RunEnd) -> CheckResult {
         let held = CheckResult::held(self.completed, "message");
         self.accepted.finish(end, "message", held, |id, _, status| {
+            let id = id.in_queue(self.open.get(id).map_or(0, Reports::lost_in));
             let status = status.describe("was settled", "was not processed");
             Description::about(id, format!("{id} was accepted and {status}"))
         })

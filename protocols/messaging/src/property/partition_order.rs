@@ -37,8 +37,8 @@ pub(super) fn partition_order() -> impl Checker<Messaging> {
                 let description = Description::about(
                     id,
                     format!(
-                        "node {} processed {id} (offset {position}) after {last} (offset {last_offset})",
-                        node.0
+                        "{} processed {id} (offset {position}) after {last} (offset {last_offset})",
+                        node.named()
                     ),
                 );
                 cx.conflict(since.0, &[node], description)

@@ -139,7 +139,7 @@ fn key_order_spans_producer_incarnations() {
 fn read(node: u32, seq: u32, partition: u32, offset: u64) -> (NodeId, MessageEvent) {
     let (id, key) = (id(seq), Text::from(""));
     let position = PartitionOffset { partition, offset };
-    (NodeId(node), MessageEvent::Read { id, key, position })
+    (NodeId(node), MessageEvent::Read { id, key, position, transaction: None })
 }
 
 #[test]
@@ -178,19 +178,22 @@ fn recovering_consumer_may_repeat_only_its_own_effect() {
 
 /// A new leader repeats the last result because it cannot know whether that result was already reported.
 #[test]
-fn result_repeated_at_takeover_is_not_a_duplicate() {
-    let mut checker = NoDuplicateEffect::default();
-    let mut is_allowed = |ms, (node, indication): (NodeId, MessageEvent)| {
-        let at = SimTime::ZERO.after(SimDuration::from_millis(ms));
-        let observation = Observation::Indicated(node, &indication);
-        checker.observe(Moment { at, event: ms }, &observation).is_ok()
+fn only_a_result_of_another_transaction_is_a_duplicate() {
+    let stored = |node, epoch| {
+        let (node, mut event) = read(node, 0, 0, 0);
+        if let MessageEvent::Read { transaction, .. } = &mut event {
+            *transaction = Some(crate::TransactionId { epoch, seq: 1 });
+        }
+        (node, event)
     };
-    assert!(is_allowed(1, read(1, 0, 0, 0)));
-    assert!(is_allowed(2, took_over(1, 1, None)));
-    assert!(is_allowed(3, took_over(2, 2, None)));
-    assert!(is_allowed(3, read(2, 0, 0, 0)));
-    assert!(is_allowed(4, read(1, 0, 0, 0)), "a replaced leader may report a result late");
-    assert!(!is_allowed(5, read(2, 0, 0, 0)));
+    assert_eq!(
+        violated(&[stored(1, 1), took_over(2, 2, None), stored(2, 1), stored(1, 1)]),
+        [""; 0]
+    );
+    assert_eq!(
+        violated(&[stored(1, 1), took_over(2, 2, None), stored(2, 2)]),
+        ["no_duplicate_effect"]
+    );
 }
 
 #[test]
@@ -289,58 +292,20 @@ const fn took_over(node: u32, epoch: u32, partition: Option<u32>) -> (NodeId, Me
     (NodeId(node), MessageEvent::TookOver { epoch, partition })
 }
 
-const fn replayed(partition: Option<u32>) -> (NodeId, MessageEvent) {
+fn replayed(partition: Option<u32>) -> (NodeId, MessageEvent) {
     let replay = Replay::for_all_groups(0);
-    (NodeId(0), MessageEvent::Replayed { replay, partition })
+    (NodeId(0), MessageEvent::Replayed { id: id(9), replay, partition })
 }
 
 fn partitioned(seq: u32, partition: u32) -> (NodeId, MessageEvent) {
     (PRODUCER, MessageEvent::Partitioned { id: id(seq), partition })
 }
 
-/// Node 1 leads partitions 0 and 1, and loses only one of them.
-#[test]
-fn deposed_leader_may_repeat_results_only_in_its_former_partition() {
-    let with_lost = |lost| {
-        violated(&[
-            partitioned(0, 0),
-            took_over(1, 1, Some(0)),
-            took_over(1, 1, Some(1)),
-            read(1, 0, 0, 0),
-            took_over(2, 2, Some(lost)),
-            published(1),
-            read(1, 0, 0, 0),
-        ])
-        .contains(&"no_duplicate_effect")
-    };
-    assert!(!with_lost(0));
-    assert!(with_lost(1));
-}
-
-/// Node 1 reads a record again after node 2 takes over its partition.
-#[test]
-fn takeover_excuses_a_duplicate_unless_the_new_leader_is_byzantine() {
-    let history = [
-        took_over(1, 1, Some(0)),
-        partitioned(0, 0),
-        read(1, 0, 0, 0),
-        took_over(2, 2, Some(0)),
-        read(1, 0, 0, 0),
-    ];
-    let is_violated = |byzantine| {
-        let mut observations = observations(&history);
-        observations.insert(0, Observation::Byzantine(byzantine));
-        violated_properties(ASSERTABLE, checker, &observations).contains(&"no_duplicate_effect")
-    };
-    assert!(is_violated(NodeId(2)));
-    assert!(!is_violated(PRODUCER));
-}
-
 #[test]
 fn replay_does_not_excuse_duplicates_before_its_offset() {
     let with_start = |start_offset| {
         let (replay, partition) = (Replay::for_all_groups(start_offset), None);
-        let replayed = (NodeId(0), MessageEvent::Replayed { replay, partition });
+        let replayed = (NodeId(0), MessageEvent::Replayed { id: id(9), replay, partition });
         violated(&[read(1, 0, 0, 4), replayed, read(1, 0, 0, 4)])
     };
     assert_eq!(with_start(4), [""; 0]);
@@ -356,7 +321,7 @@ fn replay_affects_only_its_partition() {
     assert_eq!(violated(&history(1)), [""; 0]);
     let read_again = |partition| {
         let replay = Replay::for_all_groups(0);
-        let received = (NodeId(0), MessageEvent::ReplayReceived { replay, partition });
+        let received = (NodeId(0), MessageEvent::ReplayReceived { id: id(9), replay, partition });
         violated(&[&history(partition)[..], &[received, read(1, 0, 0, 0)]].concat())
     };
     assert_eq!(read_again(0), [""; 0]);

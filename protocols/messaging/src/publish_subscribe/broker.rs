@@ -176,9 +176,9 @@ fn check_bounded_buffer<Q: AtLeast<FairLoss>>(
         for node in broker.store.clients_with_backlog() {
             let backlog = broker.store.backlog(node);
             if let Some(limit) = broker.settings.capacity().filter(|limit| backlog > *limit) {
-                let node = node.0;
+                let node = node.named();
                 return Err(format!(
-                    "node {node} has {backlog} pending events, but the limit is {limit}"
+                    "{node} has {backlog} pending events, but the limit is {limit}"
                 ));
             }
         }

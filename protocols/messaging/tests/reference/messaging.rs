@@ -24,8 +24,9 @@ struct Effect<'e> {
     offset: u64,
     /// The position in the inbox, or `None` for a log record.
     inbox_position: Option<u64>,
-    /// Whether the node may have found the effect on its disk.
-    may_be_stored: bool,
+    /// Whether a consumer found the effect in its inbox.
+    is_recovered: bool,
+    transaction: Option<messaging::TransactionId>,
 }
 
 fn flatten(indications: &[Event<Ind<Port>>]) -> Vec<Event<MessageEvent>> {
@@ -78,15 +79,17 @@ pub fn check(h: &History, info: &PropertyInfo) -> Option<Verdict> {
             partition: 0,
             offset: *queue_position,
             inbox_position: Some(*inbox_position),
-            may_be_stored: *is_recovered,
+            is_recovered: *is_recovered,
+            transaction: None,
         }),
-        Read { id, key, position: at } => Some(Effect {
+        Read { id, key, position: at, transaction } => Some(Effect {
             id: *id,
             key,
             partition: at.partition,
             offset: at.offset,
             inbox_position: None,
-            may_be_stored: true,
+            is_recovered: false,
+            transaction: *transaction,
         }),
         _ => None,
     });
@@ -104,28 +107,23 @@ pub fn check(h: &History, info: &PropertyInfo) -> Option<Verdict> {
     Some(match info.name {
         "no_lost_message" => all(&events, |e| match e.value {
             Accepted(id) => {
-                h.eventually_unless_byzantine(e.node, e.at, settlement_point(&events, id, 0))
+                h.eventually_unless_byzantine(e.node, e.at, settlement_point(&events, id, &[]))
             }
             _ => Holds,
         }),
         "no_duplicate_effect" => {
             // The record of a Byzantine producer also belongs to a partition, whose new leader may report it again.
             let all_events = flatten(&h.all_indications());
-            let may_repeat = |effect: &Event<Effect>| {
-                let (x, partition) = (effect.point, partition_of(&all_events, effect.value.id));
-                h.is_recovering(x)
-                    || is_replaced(&events, x, partition)
-                    || takeovers(&events, x.index, partition)
-                        .any(|e| (e.node, e.at) == (x.node, x.at))
-            };
             let is_repeat = |x: &Event<Effect>| {
-                let inbox_position =
-                    |e: &Event<Effect>| (e.node, e.value.id, e.value.inbox_position);
-                let mut earlier = events_before(&effects, x.index).iter();
-                may_repeat(x)
-                    && x.value.may_be_stored
-                    && (x.value.inbox_position.is_none()
-                        || earlier.any(|y| inbox_position(y) == inbox_position(x)))
+                events_before(&effects, x.index).iter().filter(|y| y.value.id == x.value.id).any(
+                    |y| {
+                        let is_same_entry =
+                            (y.node, y.value.inbox_position) == (x.node, x.value.inbox_position);
+                        x.value.is_recovered && is_same_entry
+                            || x.value.transaction.is_some()
+                                && x.value.transaction == y.value.transaction
+                    },
+                )
             };
             always(effects.iter().filter(|x| !is_first(x) && !is_repeat(x)), |x| {
                 let (id, earlier) = (x.value.id, events_before(&events, x.index));
@@ -135,19 +133,20 @@ pub fn check(h: &History, info: &PropertyInfo) -> Option<Verdict> {
                     .count();
                 let published = first_report(Published(id.in_queue(0)));
                 let partition = partition_of(&all_events, id);
-                let is_replay = |e: &&Event<MessageEvent>| {
-                    let (replay, scope) = match e.value {
-                        Replayed { replay, partition: None } => (replay, None),
-                        ReplayReceived { replay, partition } => (replay, Some(partition)),
-                        _ => return false,
+                let replay_id = |e: &Event<MessageEvent>| {
+                    let (request, replay, scope) = match e.value {
+                        Replayed { id, replay, partition: None } => (id, replay, None),
+                        ReplayReceived { id, replay, partition } => (id, replay, Some(partition)),
+                        _ => return None,
                     };
                     let is_in_range =
                         x.value.inbox_position.is_some() || x.value.offset >= replay.start_offset;
-                    scope == partition && is_in_range && replay.applies_to(id.producer.group())
+                    (scope == partition && is_in_range && replay.applies_to(id.producer.group()))
+                        .then_some(request)
                 };
                 let started =
-                    earlier.iter().filter(is_replay).filter(|e| Some(e.point) > published).count();
-                count <= 1 + started
+                    earlier.iter().filter(|e| Some(e.point) > published).filter_map(replay_id);
+                count <= 1 + started.collect::<BTreeSet<_>>().len()
             })
         }
         "key_order" => {
@@ -214,7 +213,7 @@ pub fn check(h: &History, info: &PropertyInfo) -> Option<Verdict> {
             always(&events, |e| !matches!(e.value, Disclosed { forbidden_field: Some(_), .. }))
         }
         "every_record_replayed" => all(&events, |e| match e.value {
-            Replayed { replay, partition } if replay.start_offset == 0 => {
+            Replayed { replay, partition, .. } if replay.start_offset == 0 => {
                 let Some(groups) = groups(&events) else {
                     return Excluded;
                 };
@@ -222,7 +221,7 @@ pub fn check(h: &History, info: &PropertyInfo) -> Option<Verdict> {
                 let is_receipt = |x: &&Event<MessageEvent>| {
                     x.node == e.node
                         && partition.is_some_and(|partition| {
-                            x.value == ReplayReceived { replay, partition }
+                            matches!(x.value, ReplayReceived { replay: r, partition: p, .. } if (r, p) == (replay, partition))
                         })
                 };
                 let received = events_before(&events, e.index)
@@ -258,37 +257,31 @@ pub fn check(h: &History, info: &PropertyInfo) -> Option<Verdict> {
     })
 }
 
-/// Returns the point at which a copy of a message was settled (processed, read or removed). `entered` is the history
-/// index at which the copy entered its queue.
-fn settlement_point(events: &Events, copy: MessageId, entered: usize) -> Option<Point> {
+/// Returns the point at which a copy of a message was settled (processed, read or removed). `path` has the copies from which it moved.
+fn settlement_point(events: &Events, copy: MessageId, path: &[MessageId]) -> Option<Point> {
+    if path.contains(&copy) {
+        return None;
+    }
     let direct = first_point(events, |e| match e.value {
         Processed { id, .. } | Read { id, .. } => id == copy,
         Removed { id, reason, .. } => {
-            id == copy
-                && e.index > entered
-                && !matches!(reason, RemovalReason::Deleted | RemovalReason::Compacted)
+            id == copy && !matches!(reason, RemovalReason::Deleted | RemovalReason::Compacted)
         }
         _ => false,
     });
-    // A `Routed` event moves the copy that it names. If the event names the original message, it moves every copy that
-    // is not already in a target queue.
-    let route = events.iter().filter(|e| e.index > entered).find_map(|e| match &e.value {
-        Routed { id, queues }
-            if *id == copy || *id == copy.in_queue(0) && !queues.contains(&copy.producer.queue) =>
-        {
-            Some((e.point, queues))
-        }
+    let path = [path, &[copy]].concat();
+    let routes = events.iter().filter_map(|e| match &e.value {
+        Routed { id, queues } if *id == copy => Some((e.point, queues)),
         _ => None,
     });
-    let Some((moved, queues)) = route else {
-        return direct;
-    };
-    let targets =
-        queues.iter().map(|queue| settlement_point(events, copy.in_queue(*queue), moved.index));
-    let indirect = targets.into_iter().try_fold(moved, |last, target| Some(last.max(target?)));
-    // After a failover, the new broker may still deliver a copy that the old one moved.
-    let direct = direct.filter(|direct| *direct < moved || copy.producer.queue != 0);
-    direct.into_iter().chain(indirect).min()
+    let indirect = routes.take(if copy.producer.queue == 0 { 1 } else { usize::MAX }).filter_map(
+        |(moved, queues)| {
+            let mut targets =
+                queues.iter().map(|queue| settlement_point(events, copy.in_queue(*queue), &path));
+            targets.try_fold(moved, |last, target| Some(last.max(target?)))
+        },
+    );
+    indirect.chain(direct).min()
 }
 
 /// Returns the consumer groups of a log, or `None` if they change after the first record is accepted or counted.

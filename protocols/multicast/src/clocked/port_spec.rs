@@ -5,6 +5,7 @@ use alloc::vec::Vec;
 use base::clock::AnyTime;
 use base::property_table::build_property_specs;
 use kernel::id::NodeId;
+use kernel::port_spec::PayloadScope;
 use kernel::port_spec::{PortSpec, PropertySpec};
 use kernel::settings::Variation;
 use kernel::text::Text;
@@ -52,6 +53,8 @@ impl PortSpec for Clocked<Text, AnyTime, BestEffort> {
             Operation::Local { label } => Request::Local(label),
         }
     }
+
+    const PAYLOAD_SCOPE: PayloadScope = PayloadScope::Node;
 
     fn payload(request: &mut Request<Text>) -> Option<&mut Text> {
         let (Request::Multicast(Multicast(text)) | Request::Send(_, text) | Request::Local(text)) =

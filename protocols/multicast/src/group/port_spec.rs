@@ -5,6 +5,7 @@ use alloc::vec;
 use alloc::vec::Vec;
 
 use base::property_table::build_property_specs;
+use kernel::port_spec::PayloadScope;
 use kernel::port_spec::{MetricSpec, PortSpec, PropertySpec};
 use kernel::settings::Variation;
 use kernel::text::Text;
@@ -52,6 +53,8 @@ impl PortSpec for GroupCommunication {
             Operation::Elect => GroupRequest::Elect,
         }
     }
+
+    const PAYLOAD_SCOPE: PayloadScope = PayloadScope::Node;
 
     fn payload(request: &mut GroupRequest) -> Option<&mut Text> {
         match request {

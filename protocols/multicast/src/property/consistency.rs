@@ -84,7 +84,7 @@ impl<P: Payload> OriginRecord<P> {
     /// Builds the violation for `node`, which delivered one distinct payload too many.
     fn violation(&self, moment: Moment, node: NodeId, origin: NodeId, payload: &P) -> Violation {
         let mut description =
-            format!("node {} delivered {} from node {}", node.0, summary(payload), origin.0);
+            format!("{} delivered {} from {}", node.named(), summary(payload), origin.named());
         let mut nodes = vec![node];
         // A payload that `node` has delivered too probably belongs to another multicast.
         let other = self
@@ -94,8 +94,8 @@ impl<P: Payload> OriginRecord<P> {
             .and_then(|(other, counts)| Some((other, counts.first()?)));
         if let Some((other, other_node)) = other {
             description.push_str(&format!(
-                " and node {} delivered {}",
-                other_node.0,
+                " and {} delivered {}",
+                other_node.named(),
                 summary(other)
             ));
             if other_node != node {
@@ -107,7 +107,7 @@ impl<P: Payload> OriginRecord<P> {
             1 => "only once".into(),
             count => format!("only {count} times for {} distinct payloads", count + 1),
         };
-        description.push_str(&format!(", but node {} multicast {suffix}", origin.0));
+        description.push_str(&format!(", but {} multicast {suffix}", origin.named()));
         Violation::new(moment, &nodes, description)
     }
 }

@@ -8,6 +8,7 @@ use kernel::property::{
     CheckResult, MeasuredValue, Measurement, Metric, Moment, Observation, Property, RunEnd,
     Violation, Windowing,
 };
+use kernel::property::{Column, Operations, Sample};
 use kernel::time::{SimDuration, SimTime};
 
 use super::message_table::MessageTable;
@@ -25,16 +26,15 @@ use crate::port::MulticastPort;
 ///   that a multicast reaches every process.
 /// * `rounds` is the number of rounds that began after the first multicast, up to the round of the last delivery.
 /// * `throughput` is the number of expected deliveries that happened, per second.
-///
-/// If a metric is limited to a time window, a delivery is instead expected at every process that was correct at the
-/// time of the multicast. Only multicasts within the window count.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Dissemination<P> {
     table: MessageTable<P>,
     period: Option<SimDuration>,
     first_multicast: Option<SimTime>,
     last_delivery: Option<SimTime>,
-    /// The running total of expected deliveries, based on the processes that were correct at each multicast.
+    /// The time windows. They stay empty, because a later crash changes which deliveries are expected.
+    windows: Operations<(), 2>,
+    /// The running totals for charts over time, based on the processes that were correct at each multicast.
     expected: u64,
     delivered: u64,
 }
@@ -75,23 +75,10 @@ impl<P: Payload> Dissemination<P> {
             period: period.filter(|period| *period > SimDuration::ZERO),
             first_multicast: None,
             last_delivery: None,
+            windows: Operations::default(),
             expected: 0,
             delivered: 0,
         }
-    }
-
-    /// Returns the number of expected deliveries at correct processes, and the number of those that happened.
-    fn expected_and_delivered(&self) -> (u64, u64) {
-        let records = self.table.records.values();
-        let multicast = records.filter_map(|record| Some((record, record.last_multicast?.0)));
-        let (mut expected, mut delivered) = (0, 0);
-        for (record, multicast) in multicast {
-            for node in self.table.correct_members_since(multicast) {
-                expected += u64::from(record.multicast_count);
-                delivered += u64::from(record.delivery_count(node).min(record.multicast_count));
-            }
-        }
-        (expected, delivered)
     }
 
     fn rounds(&self) -> Option<Measurement> {
@@ -107,6 +94,7 @@ impl<P: Payload, G: Guarantee> Property<MulticastPort<P, G>> for Dissemination<P
         moment: Moment,
         observation: &Observation<'_, MulticastPort<P, G>>,
     ) -> Result<(), Violation> {
+        self.windows.observe(moment, observation);
         if let Observation::Requested(..) = observation {
             self.first_multicast.get_or_insert(moment.at);
             self.expected += self.table.correct().count() as u64;
@@ -121,24 +109,30 @@ impl<P: Payload, G: Guarantee> Property<MulticastPort<P, G>> for Dissemination<P
     }
 
     fn finish(&mut self, end: &RunEnd) -> CheckResult {
-        let (expected, delivered) = self.expected_and_delivered();
-        if expected == 0 {
+        let (mut deliveries, mut missing, mut delivered) = (self.windows.clone(), Vec::new(), 0);
+        let now = Moment { at: end.at, event: 0 };
+        for record in self.table.records.values() {
+            for (start, _, is_done) in self.table.expected_deliveries(record) {
+                match is_done {
+                    true => deliveries.record(start, now, [Sample::of(true), Sample::of(false)]),
+                    false => missing.push(start),
+                }
+                delivered += u64::from(is_done);
+            }
+        }
+        if delivered == 0 && missing.is_empty() {
             return CheckResult::Measured(Vec::new());
         }
-        let ratio = |name, numerator, so_far| Measurement {
-            name,
-            value: MeasuredValue::RatioOverCorrect {
-                numerator,
-                denominator: expected,
-                cumulative: (so_far, self.expected),
-            },
-        };
+        let mut measurements = vec![Measurement::count("atomicity", u64::from(missing.is_empty()))];
         let undelivered = self.expected.saturating_sub(self.delivered);
-        let mut measurements = vec![
-            ratio("delivery_ratio", delivered, self.delivered),
-            ratio("residue", expected - delivered, undelivered),
-            Measurement::count("atomicity", u64::from(delivered == expected)),
+        measurements.extend(Measurement::ratio("delivery_ratio", self.delivered, self.expected));
+        measurements.extend(Measurement::ratio("residue", undelivered, self.expected));
+        let columns = [
+            ("delivery_ratio", Column::Provisional(false)),
+            ("residue", Column::Provisional(true)),
         ];
+        let windows = deliveries.measure(columns, missing, end).into_iter();
+        measurements.extend(windows.filter(|it| matches!(it.value, MeasuredValue::Windows(_))));
         measurements.extend(self.rounds());
         measurements.extend(Measurement::per_second("throughput", delivered, end));
         CheckResult::Measured(measurements)

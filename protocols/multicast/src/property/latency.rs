@@ -1,19 +1,11 @@
 //! The `delivery_latency` metric.
 
-use alloc::collections::BTreeMap;
-use alloc::vec;
-use alloc::vec::Vec;
-
-use kernel::histogram::Histogram;
-use kernel::id::NodeId;
 use kernel::port::{Guarantee, Payload};
-use kernel::property::{
-    CheckResult, Measurement, Metric, Moment, Observation, Property, RunEnd, Violation,
-};
-use kernel::time::SimTime;
+use kernel::property::{CheckResult, Metric, Moment, Observation, Property, RunEnd, Violation};
+use kernel::property::{Column, Operations, Sample};
 
 use super::message_table::MessageTable;
-use crate::port::{Deliver, Multicast, MulticastPort};
+use crate::port::{Deliver, MulticastPort};
 
 /// An observer that measures the time from each multicast to its delivery at each other process.
 ///
@@ -25,9 +17,7 @@ use crate::port::{Deliver, Multicast, MulticastPort};
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct DeliveryLatency<P> {
     table: MessageTable<P>,
-    /// For identical messages, the times of all multicasts except the last.
-    earlier: BTreeMap<(NodeId, P), Vec<SimTime>>,
-    latencies: Histogram,
+    latencies: Operations<()>,
 }
 
 impl<P: Payload> DeliveryLatency<P> {
@@ -40,20 +30,7 @@ impl<P: Payload> DeliveryLatency<P> {
     /// Creates an observer for a group of `nodes` processes.
     #[must_use]
     pub fn new(nodes: u32) -> Self {
-        DeliveryLatency {
-            table: MessageTable::new(nodes),
-            earlier: BTreeMap::new(),
-            latencies: Histogram::default(),
-        }
-    }
-
-    /// Saves the time of the previous identical multicast, if any, before a new multicast overwrites it.
-    fn save_previous_multicast(&mut self, node: NodeId, payload: &P) {
-        let key = (node, payload.clone());
-        let last = self.table.records.get(&key).and_then(|record| record.last_multicast);
-        if let Some(last) = last {
-            self.earlier.entry(key).or_default().push(last.at);
-        }
+        DeliveryLatency { table: MessageTable::new(nodes), latencies: Operations::default() }
     }
 }
 
@@ -63,35 +40,24 @@ impl<P: Payload, G: Guarantee> Property<MulticastPort<P, G>> for DeliveryLatency
         moment: Moment,
         observation: &Observation<'_, MulticastPort<P, G>>,
     ) -> Result<(), Violation> {
-        if let Observation::Requested(node, Multicast(payload)) = observation {
-            self.save_previous_multicast(*node, payload);
-        }
-        let Some((record, times)) = self.table.observe(moment, observation) else {
+        self.latencies.observe(moment, observation);
+        let (Some((record, times)), Observation::Indicated(node, Deliver { origin, payload })) =
+            (self.table.observe(moment, observation), observation)
+        else {
             return Ok(());
         };
-        let (multicast_count, last, delivered) =
-            (record.multicast_count, record.last_multicast, record.delivered);
-        let Observation::Indicated(node, Deliver { origin, payload }) = observation else {
-            return Ok(());
-        };
-        let key = (*origin, payload.clone());
-        let multicast_at = if times == multicast_count {
-            last.map(|last| last.at)
-        } else {
-            let earlier = self.earlier.get(&key);
-            earlier.and_then(|earlier| earlier.get(times as usize - 1).copied())
-        };
-        if let Some(multicast_at) = multicast_at
+        let (multicast, count, delivered) =
+            (record.multicast(times - 1), record.multicast_count, record.delivered);
+        if let Some(multicast) = multicast
             && node != origin
             && !self.table.failures.is_untrusted(*origin)
         {
-            self.latencies.add(multicast_at, moment);
+            self.latencies.record(multicast.at, moment, [Sample::Elapsed]);
         }
         // Discard the record if every process has delivered the message. Records of late duplicates and of messages
         // that were never multicast have a `multicast_count` of 0, so they are discarded immediately.
-        if delivered >= u64::from(multicast_count) * u64::from(self.table.nodes) {
-            self.table.records.remove(&key);
-            self.earlier.remove(&key);
+        if delivered >= u64::from(count) * u64::from(self.table.nodes) {
+            self.table.records.remove(&(*origin, payload.clone()));
         }
         Ok(())
     }
@@ -100,24 +66,23 @@ impl<P: Payload, G: Guarantee> Property<MulticastPort<P, G>> for DeliveryLatency
         // In an idle system, the missing deliveries never happen.
         let records = self.table.records.iter().filter(|_| end.idle_since.is_none());
         let records = records.filter(|((origin, _), _)| !self.table.failures.is_untrusted(*origin));
-        let starts = records
-            .filter_map(|((origin, _), record)| Some((*origin, record, record.last_multicast?.0)))
-            .flat_map(|(origin, record, last)| {
-                let receivers =
-                    self.table.correct_members_since(last).filter(move |node| *node != origin);
-                receivers
-                    .flat_map(|node| record.delivery_count(node)..record.multicast_count)
-                    .map(move |_| last.at)
-            });
-        let mut measurements = vec![Measurement::durations("delivery_latency", &self.latencies)];
-        measurements.extend(Measurement::pending("delivery_latency", starts, end));
-        CheckResult::Measured(measurements)
+        let missing = records.flat_map(|((origin, _), record)| {
+            let expected = self.table.expected_deliveries(record);
+            expected
+                .filter_map(move |(at, node, is_done)| (node != *origin && !is_done).then_some(at))
+        });
+        CheckResult::Measured(self.latencies.measure(
+            [("delivery_latency", Column::Latency)],
+            missing,
+            end,
+        ))
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use kernel::time::SimDuration;
+    use kernel::id::NodeId;
+    use kernel::time::{SimDuration, SimTime};
 
     use super::super::harness::Harness;
     use super::*;
@@ -137,9 +102,9 @@ mod tests {
 
         /// Returns the sample count, the minimum and maximum latency in milliseconds, and the number of stored entries.
         fn measured(&self) -> (u64, u64, u64, usize) {
-            let times = &self.checker.latencies;
+            let [times] = self.checker.latencies.totals().map(|it| it.durations);
             let ms = |time: Option<SimDuration>| time.map_or(0, |time| time.as_nanos() / 1_000_000);
-            let stored = self.checker.table.records.len() + self.checker.earlier.len();
+            let stored = self.checker.table.records.len();
             (times.count(), ms(times.min()), ms(times.max()), stored)
         }
     }
@@ -166,7 +131,7 @@ mod tests {
         harness.at(30).multicast(0, 7);
         harness.at(31).deliver_all(1, &[(0, 7)]);
         harness.at(32).deliver_all(1, &[(0, 7)]);
-        assert_eq!(harness.measured(), (2, 12, 21, 2));
+        assert_eq!(harness.measured(), (2, 12, 21, 1));
         harness.at(33).deliver_all(1, &[(0, 7)]);
         harness.at(34).deliver_all(0, &[(0, 7), (0, 7), (0, 7)]);
         assert_eq!(harness.measured(), (3, 3, 21, 0));

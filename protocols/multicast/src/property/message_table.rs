@@ -13,6 +13,7 @@ use kernel::property::{
     RunEnd,
 };
 use kernel::summary::{node_list, summary};
+use kernel::time::SimTime;
 
 use crate::port::{Deliver, Multicast, MulticastPort};
 
@@ -37,6 +38,8 @@ pub(super) struct MessageRecord {
     /// The number of times that the message was multicast.
     pub(super) multicast_count: u32,
     pub(super) last_multicast: Option<Ignored<Moment>>,
+    /// The multicasts of identical messages before the last one.
+    earlier_multicasts: Vec<Ignored<Moment>>,
     /// One entry per multicast, if the table is timed. The k-th delivery at a process belongs to the k-th multicast.
     timings: Vec<Ignored<Timing>>,
     /// The number of deliveries at all processes, excluding duplicates.
@@ -117,7 +120,7 @@ impl<P: Payload> MessageTable<P> {
                     record.start_timing(moment, &self.failures, self.nodes);
                 }
                 record.multicast_count += 1;
-                record.last_multicast = Some(Ignored(moment));
+                record.earlier_multicasts.extend(record.last_multicast.replace(Ignored(moment)));
                 None
             }
             Observation::Indicated(node, Deliver { origin, payload })
@@ -140,6 +143,21 @@ impl<P: Payload> MessageTable<P> {
             }
             _ => None,
         }
+    }
+
+    /// Returns each delivery of a message that is expected at a correct process: the time of the multicast, the process, and
+    /// whether the delivery has happened.
+    pub(super) fn expected_deliveries(
+        &self,
+        record: &MessageRecord,
+    ) -> impl Iterator<Item = (SimTime, NodeId, bool)> {
+        let multicasts = (0..).map_while(|index| Some((index, record.multicast(index)?)));
+        multicasts.flat_map(move |(index, multicast)| {
+            let members = (0..self.nodes).map(NodeId).filter(move |it| {
+                self.failures.will_be_correct(*it) && self.failures.is_member_since(*it, multicast)
+            });
+            members.map(move |node| (multicast.at, node, record.delivery_count(node) > index))
+        })
     }
 
     /// Returns the correct processes. At the end of a run, these include processes that crashed and recovered.
@@ -239,23 +257,32 @@ impl DeliveryObligation {
         origin: NodeId,
         payload: &str,
     ) -> String {
-        let (NodeId(trigger_node), verb) = self.trigger;
+        let (trigger_node, verb) = (self.trigger.0.named(), self.trigger.1);
         match status {
             ObligationStatus::Pending => format!("{nodes} had not delivered when the run ended"),
             ObligationStatus::Late(at) => {
                 format!(
-                    "node {trigger_node} {verb} {payload}; {nodes} delivered {payload} only at {at}ms"
+                    "{trigger_node} {verb} {payload}; {nodes} delivered {payload} only at {at}ms"
                 )
             }
             ObligationStatus::Violated | ObligationStatus::Discharged => format!(
-                "node {trigger_node} {verb} {payload}; {nodes} never delivered {payload} from node {}",
-                origin.0
+                "{trigger_node} {verb} {payload}; {nodes} never delivered {payload} from {}",
+                origin.named()
             ),
         }
     }
 }
 
 impl MessageRecord {
+    /// Returns the multicast to which the delivery with this index, starting at 0, belongs at each process.
+    pub(super) fn multicast(&self, index: u32) -> Option<Moment> {
+        self.earlier_multicasts
+            .iter()
+            .chain(&self.last_multicast)
+            .nth(index as usize)
+            .map(|it| it.0)
+    }
+
     /// Returns whether a delivery by `node` at the instant of `recovery` is replayed from its log. A process may replay
     /// a message once for each earlier delivery of that message. Any further delivery is new.
     fn is_repeated(&mut self, node: NodeId, recovery: Moment) -> bool {

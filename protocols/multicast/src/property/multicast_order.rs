@@ -95,13 +95,13 @@ impl<P: Payload> Property<Port<P>> for MulticastOrder<P> {
                     let missing = match (summary(&missing), self.causal) {
                         (missing, false) => format!("{missing}, which was multicast earlier"),
                         (missing, true) => {
-                            format!("{missing} from node {}, which causally precedes it", sender.0)
+                            format!("{missing} from {}, which causally precedes it", sender.named())
                         }
                     };
-                    let (receiver, payload, origin) = (node.0, summary(payload), origin.0);
-                    let description = format!(
-                        "node {receiver} delivered {payload} from node {origin} before {missing}"
-                    );
+                    let (receiver, payload, origin) =
+                        (node.named(), summary(payload), origin.named());
+                    let description =
+                        format!("{receiver} delivered {payload} from {origin} before {missing}");
                     return Err(Violation::new(moment, &[node], description));
                 }
             }

@@ -27,9 +27,10 @@ pub(super) fn no_creation<P: Payload>() -> impl Checker<Port<P>> {
             {
                 cx.count();
                 if !multicasts.contains(&(*origin, payload.clone())) {
-                    let (receiver, payload, origin) = (node.0, summary(payload), origin.0);
+                    let (receiver, payload, origin) =
+                        (node.named(), summary(payload), origin.named());
                     let description = format!(
-                        "node {receiver} delivered {payload} from node {origin}, which never multicast it"
+                        "{receiver} delivered {payload} from {origin}, which never multicast it"
                     );
                     return cx.violation(&[node], description);
                 }

@@ -76,9 +76,9 @@ impl<P: Payload> Property<Port<P>> for NoDuplication<P> {
             return Ok(());
         }
         let frequency = if limit == 1 { "once" } else { "less often" };
-        let (receiver, payload) = (node.0, summary(payload));
+        let (receiver, payload) = (node.named(), summary(payload));
         let description = format!(
-            "node {receiver} delivered {payload} {times} times, but it was multicast {frequency}"
+            "{receiver} delivered {payload} {times} times, but it was multicast {frequency}"
         );
         Err(Violation::new(moment, &[*node], description))
     }

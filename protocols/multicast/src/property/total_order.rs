@@ -120,7 +120,9 @@ impl<P: Payload> TotalOrderChecker<P> {
                     delivered_at: delivered_at.last(),
                     later: last.map_or_else(
                         || "another message".into(),
-                        |(origin, payload)| format!("{} from node {}", summary(&payload), origin.0),
+                        |(origin, payload)| {
+                            format!("{} from {}", summary(&payload), origin.named())
+                        },
                     ),
                 });
             }
@@ -193,11 +195,11 @@ impl<P: Payload> Property<Port<P>> for TotalOrderChecker<P> {
                 {
                     let OrderConflict { other, later, delivered_at } = conflict;
                     let description = format!(
-                        "node {} delivered {} from node {} before {later}, but node {} delivered them in the opposite order",
-                        other.0,
+                        "{} delivered {} from {} before {later}, but {} delivered them in the opposite order",
+                        other.named(),
                         summary(payload),
-                        origin.0,
-                        node.0
+                        origin.named(),
+                        node.named()
                     );
                     return Err(Violation {
                         conflicts_with: delivered_at,

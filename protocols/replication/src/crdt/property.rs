@@ -73,7 +73,7 @@ fn check_views(nodes: u32, find_error: FindError) -> impl Checker<Crdt> {
                 }
                 cx.count();
                 if let Some(error) = find_error(view, &included) {
-                    return cx.violation(&[node], format!("node {} {error}", node.0));
+                    return cx.violation(&[node], format!("{} {error}", node.named()));
                 }
             }
             _ => (),
@@ -162,8 +162,9 @@ impl Property<Crdt> for Convergence {
                 let outcome = status.describe("converged", "did not converge");
                 let (view, expected) = (summary(view), summary(expected));
                 format!(
-                    "node {} {outcome}: it has {view}, and node {} has {expected}",
-                    node.0, first.0
+                    "{} {outcome}: it has {view}, and {} has {expected}",
+                    node.named(),
+                    first.named()
                 )
             });
         }

@@ -1,6 +1,6 @@
 //! Matches register responses to their invocations.
 //!
-//! A response completes the process's oldest pending read, or its oldest pending write of the same value.
+//! A response completes the process's oldest pending read with the same ID, or write of the same value.
 
 use alloc::collections::{BTreeMap, VecDeque};
 
@@ -56,7 +56,9 @@ impl<V: Payload> OperationTracker<V> {
     ) -> OperationEvent<'a, V> {
         self.failures.observe(moment, observation);
         match observation {
-            Observation::Requested(node, RegisterOperation::Read) if self.is_untrusted(*node) => {
+            Observation::Requested(node, RegisterOperation::Read(_))
+                if self.is_untrusted(*node) =>
+            {
                 OperationEvent::Other
             }
             Observation::Requested(node, operation) => {
@@ -77,7 +79,7 @@ impl<V: Payload> OperationTracker<V> {
                     (RegisterOperation::Write(requested), Reply::Wrote(value)) => {
                         requested == value
                     }
-                    (RegisterOperation::Read, Reply::Value(_)) => true,
+                    (RegisterOperation::Read(requested), Reply::Value(id, _)) => requested == id,
                     _ => false,
                 };
                 let pending = self.pending.get_mut(node);
@@ -104,7 +106,7 @@ impl<V: Payload> OperationTracker<V> {
         self.pending
             .values()
             .flatten()
-            .filter(|it| it.operation == RegisterOperation::Read)
+            .filter(|it| matches!(it.operation, RegisterOperation::Read(_)))
             .map(|it| it.invoked_at)
     }
 

@@ -115,7 +115,7 @@ impl<V: Payload, G: Guarantee> Property<Register<V, G>> for Convergence<V> {
         let Some((different, other_group)) = others.first() else {
             return match self.late_change(end, since) {
                 Some((Moment { at, .. }, node)) => {
-                    let message = format!("node {} showed {content} only at {at}ms", node.0);
+                    let message = format!("{} showed {content} only at {at}ms", node.named());
                     CheckResult::Violated(Violation::new(since, &[node], message))
                 }
                 _ => CheckResult::Held(format!(

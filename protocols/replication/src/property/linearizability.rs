@@ -54,12 +54,12 @@ impl<V: Payload> SequentialSpec for SequentialRegister<V> {
                 *content = vec![value.clone()];
                 Reply::Wrote(value.clone())
             }
-            RegisterOperation::Read => Reply::Value(content.clone()),
+            RegisterOperation::Read(id) => Reply::Value(id.clone(), content.clone()),
         }
     }
 
     fn is_read_only(request: &RegisterOperation<V>) -> bool {
-        *request == RegisterOperation::Read
+        matches!(request, RegisterOperation::Read(_))
     }
 }
 
@@ -127,7 +127,7 @@ impl<V: Payload, G: Guarantee> Property<Register<V, G>> for Linearizability<V> {
         };
         let (mut result, missed) = match operation_event {
             OperationEvent::Begun(call) => {
-                if let (RegisterOperation::Read, Some(written)) =
+                if let (RegisterOperation::Read(_), Some(written)) =
                     (&call.operation, &*self.last_write)
                 {
                     self.written_before_read.insert((node, call.number), written.clone());
@@ -142,7 +142,7 @@ impl<V: Payload, G: Guarantee> Property<Register<V, G>> for Linearizability<V> {
                         *self.last_write = Some((moment, value.clone()));
                         None
                     }
-                    Reply::Value(content) => {
+                    Reply::Value(_, content) => {
                         prior_write.filter(|(_, value)| !content.contains(value))
                     }
                     Reply::Changed(_) => None,

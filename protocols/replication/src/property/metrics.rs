@@ -1,9 +1,8 @@
 //! Register metrics: the fraction of stale reads.
 
 use kernel::port::{Guarantee, Payload};
-use kernel::property::{
-    CheckResult, Measurement, Metric, Moment, Observation, Property, RunEnd, Violation,
-};
+use kernel::property::{CheckResult, Metric, Moment, Observation, Property, RunEnd, Violation};
+use kernel::property::{Column, Operations, Sample};
 
 use super::regularity::Regularity;
 use crate::port::Register;
@@ -12,7 +11,7 @@ use crate::port::Register;
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct RegisterMetrics<V> {
     regularity: Regularity<V>,
-    stale: u64,
+    reads: Operations<()>,
 }
 
 impl<V> Default for RegisterMetrics<V> {
@@ -30,8 +29,8 @@ impl<V> RegisterMetrics<V> {
 
     /// Creates a collector for any number of processes.
     #[must_use]
-    pub const fn new() -> Self {
-        RegisterMetrics { regularity: Regularity::new(), stale: 0 }
+    pub fn new() -> Self {
+        RegisterMetrics { regularity: Regularity::new(), reads: Operations::default() }
     }
 }
 
@@ -41,17 +40,15 @@ impl<V: Payload, G: Guarantee> Property<Register<V, G>> for RegisterMetrics<V> {
         moment: Moment,
         observation: &Observation<'_, Register<V, G>>,
     ) -> Result<(), Violation> {
-        self.stale += u64::from(self.regularity.observe(moment, observation).is_err());
+        self.reads.observe(moment, observation);
+        if let Some((start, result)) = self.regularity.check_read(moment, observation) {
+            self.reads.record(start.at, moment, [Sample::of(result.is_err())]);
+        }
         Ok(())
     }
 
     fn finish(&mut self, end: &RunEnd) -> CheckResult {
-        let ratio = Measurement::ratio("stale_ratio", self.stale, self.regularity.reads());
-        let pending = Measurement::pending(
-            "stale_ratio",
-            self.regularity.calls.pending_reads().map(|it| it.at),
-            end,
-        );
-        CheckResult::Measured(ratio.into_iter().chain(pending).collect())
+        let pending = self.regularity.calls.pending_reads().map(|it| it.at);
+        CheckResult::Measured(self.reads.measure([("stale_ratio", Column::Ratio)], pending, end))
     }
 }

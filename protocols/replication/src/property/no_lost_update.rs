@@ -50,7 +50,7 @@ pub(super) fn no_lost_update<V: Payload, G: Guarantee>(
                 state.on_write(node, value)
             }
             Observation::Indicated(node, Reply::Wrote(value)) => state.on_wrote(cx, node, value)?,
-            Observation::Indicated(node, Reply::Value(content) | Reply::Changed(content)) => {
+            Observation::Indicated(node, Reply::Value(_, content) | Reply::Changed(content)) => {
                 state.on_content(cx.moment, node, content)?;
             }
             Observation::Crashed(node) => {
@@ -151,8 +151,8 @@ impl<V: Payload> State<V> {
             return Ok(());
         }
         let message = format!(
-            "node {} wrote {}, but still showed {}",
-            node.0,
+            "{} wrote {}, but still showed {}",
+            node.named(),
             summary(value),
             format_content(content)
         );
@@ -169,8 +169,8 @@ impl<V: Payload> State<V> {
             let stale = |reported: &&V| self.is_stale(node, &write, reported);
             if let Some(stale_value) = content.iter().find(stale) {
                 let message = format!(
-                    "node {} wrote {}, but then showed {} again",
-                    node.0,
+                    "{} wrote {}, but then showed {} again",
+                    node.named(),
                     summary(&write.value),
                     summary(stale_value)
                 );

@@ -38,12 +38,12 @@ pub(super) fn read_order<V: Payload, G: Guarantee>() -> impl Checker<Register<V,
                         state.written.pop_first();
                     }
                 }
-                RegisterOperation::Read => {
+                RegisterOperation::Read(_) => {
                     let newest = state.newest.clone().map(|newest| (call.number, newest));
                     state.newest_at_invocation.extend(newest);
                 }
             },
-            OperationEvent::Ended(call, Reply::Value(content)) => {
+            OperationEvent::Ended(call, Reply::Value(_, content)) => {
                 let before = state.newest_at_invocation.remove(&call.number);
                 if let Observation::Indicated(node, _) = observation {
                     return state.on_read(cx, *node, before, content);
@@ -103,7 +103,7 @@ impl<V: Payload> State<V> {
             let (first, then) = (format_content(&[before.value]), format_content(content));
             let (other, at) = *before.read;
             let message =
-                format!("node {} read {then}, after node {} had read {first}", node.0, other.0);
+                format!("{} read {then}, after {} had read {first}", node.named(), other.named());
             return cx.conflict(at, &[node, other], message);
         }
         let is_newer = self.newest.as_ref().is_none_or(|newest| newest.begun < begun);

@@ -43,11 +43,6 @@ impl<V> Regularity<V> {
     pub(super) const fn new() -> Self {
         Regularity { calls: OperationTracker::new(), writes: Vec::new(), reads: 0 }
     }
-
-    /// Returns the number of completed reads.
-    pub(super) const fn reads(&self) -> u64 {
-        self.reads
-    }
 }
 
 impl<V: Payload> Regularity<V> {
@@ -77,7 +72,7 @@ impl<V: Payload> Regularity<V> {
         let conflicts_with = last.and_then(|write| *write.completed_at);
         let last = format_content(last.map_or(&[][..], |write| &write.content));
         let content = format_content(content);
-        let message = format!("node {} read {content}, after {last} was written", node.0);
+        let message = format!("{} read {content}, after {last} was written", node.named());
         Err(Violation { conflicts_with, ..Violation::new(moment, &[node], message) })
     }
 
@@ -90,14 +85,13 @@ impl<V: Payload> Regularity<V> {
             self.writes.iter().filter(|write| is_old(write)).map(|write| write.number).collect();
         self.writes.retain(|write| !old.contains(&write.number));
     }
-}
 
-impl<V: Payload, G: Guarantee> Property<Register<V, G>> for Regularity<V> {
-    fn observe(
+    /// Processes an observation. If it completes a read, returns the invocation of that read and the result of its check.
+    pub(super) fn check_read<G: Guarantee>(
         &mut self,
         moment: Moment,
         observation: &Observation<'_, Register<V, G>>,
-    ) -> Result<(), Violation> {
+    ) -> Option<(Moment, Result<(), Violation>)> {
         match self.calls.observe(moment, observation) {
             OperationEvent::Begun(call) => {
                 if let RegisterOperation::Write(value) = call.operation {
@@ -110,9 +104,9 @@ impl<V: Payload, G: Guarantee> Property<Register<V, G>> for Regularity<V> {
                     });
                 }
             }
-            OperationEvent::Ended(call, Reply::Value(content)) => {
+            OperationEvent::Ended(call, Reply::Value(_, content)) => {
                 if let Observation::Indicated(node, _) = observation {
-                    return self.on_read(moment, *node, &call, content);
+                    return Some((call.invoked_at, self.on_read(moment, *node, &call, content)));
                 }
             }
             OperationEvent::Ended(call, _) => {
@@ -125,7 +119,17 @@ impl<V: Payload, G: Guarantee> Property<Register<V, G>> for Regularity<V> {
             }
             OperationEvent::Other => (),
         }
-        Ok(())
+        None
+    }
+}
+
+impl<V: Payload, G: Guarantee> Property<Register<V, G>> for Regularity<V> {
+    fn observe(
+        &mut self,
+        moment: Moment,
+        observation: &Observation<'_, Register<V, G>>,
+    ) -> Result<(), Violation> {
+        self.check_read(moment, observation).map_or(Ok(()), |(_, result)| result)
     }
 
     fn finish(&mut self, _: &RunEnd) -> CheckResult {

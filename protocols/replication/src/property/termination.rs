@@ -32,8 +32,8 @@ pub(super) fn termination<V: Payload, G: Guarantee>() -> impl Checker<Register<V
         },
         |_, call, status| {
             let status = status.describe("completed", "did not complete");
-            let (node, operation) = (call.node.0, summary(&call.data));
-            format!("node {node} invoked {operation}, which {status}").into()
+            let (node, operation) = (call.node.named(), summary(&call.data));
+            format!("{node} invoked {operation}, which {status}").into()
         },
     )
 }

@@ -4,6 +4,7 @@
 use alloc::vec;
 use alloc::vec::Vec;
 
+use crate::ReadId;
 use base::test_support::is_violated;
 use kernel::id::NodeId;
 use kernel::property::{CheckResult, Disruptions, Moment, Observation, RunEnd};
@@ -41,14 +42,17 @@ fn violated(steps: &[Step]) -> Vec<&'static str> {
                     request = RegisterOperation::Write(*value);
                     Observation::Requested(NodeId(*node), &request)
                 }
-                Reads(node) => Observation::Requested(NodeId(*node), &RegisterOperation::Read),
+                Reads(node) => {
+                    request = RegisterOperation::Read(ReadId::default());
+                    Observation::Requested(NodeId(*node), &request)
+                }
                 Wrote(node, value) => {
                     indication = Reply::Wrote(*value);
                     Observation::Indicated(NodeId(*node), &indication)
                 }
                 Read(node, value) => {
                     let content = if *value == '-' { vec![] } else { vec![*value] };
-                    indication = Reply::Value(content);
+                    indication = Reply::Value(ReadId::default(), content);
                     Observation::Indicated(NodeId(*node), &indication)
                 }
             };
@@ -116,8 +120,10 @@ fn atomic_properties_have_cgr_numbers() {
 fn a_read_of_several_values_is_as_new_as_the_newest() {
     let write = |value| (0, Observation::<Port>::Requested(NodeId(0), value));
     let reply = |reply| (0, Observation::Indicated(NodeId(0), reply));
-    let read = || (0, Observation::Requested(NodeId(0), &RegisterOperation::Read));
-    let [both, old, new] = [vec!['a', 'b'], vec!['a'], vec!['b']].map(Reply::Value);
+    let request = RegisterOperation::Read(ReadId::default());
+    let read = || (0, Observation::Requested(NodeId(0), &request));
+    let [both, old, new] =
+        [vec!['a', 'b'], vec!['a'], vec!['b']].map(|it| Reply::Value(ReadId::default(), it));
     let violates = |first, second| {
         let observations = [
             write(&RegisterOperation::Write('a')),
@@ -152,12 +158,35 @@ fn own_writes_allows_rewriting_a_seen_value() {
 }
 
 #[test]
+fn overlapping_reads_are_matched_by_their_ids() {
+    let ids = ["Read", "Read 2"].map(|it| ReadId(it.into()));
+    let [first, second] = ids.clone().map(RegisterOperation::Read);
+    for (of_first, of_second, is_wrong) in [(vec![], vec!['a'], false), (vec!['a'], vec![], true)] {
+        let replies =
+            [Reply::Value(ids[0].clone(), of_first), Reply::Value(ids[1].clone(), of_second)];
+        let observations = [
+            Observation::<Port>::Requested(NodeId(0), &first),
+            Observation::Requested(NodeId(1), &RegisterOperation::Write('a')),
+            Observation::Indicated(NodeId(1), &Reply::Wrote('a')),
+            Observation::Requested(NodeId(0), &second),
+            Observation::Indicated(NodeId(0), &replies[1]),
+            Observation::Indicated(NodeId(0), &replies[0]),
+        ];
+        let observations = observations.map(|it| (0, it));
+        for name in ["regularity", "linearizability"] {
+            assert_eq!(is_violated(checker(name, 2), &observations), is_wrong, "{name}");
+        }
+    }
+}
+
+#[test]
 fn the_write_of_a_byzantine_process_may_be_read() {
-    let value = Reply::Value(vec!['a']);
+    let (read, value) =
+        (RegisterOperation::Read(ReadId::default()), Reply::Value(ReadId::default(), vec!['a']));
     let observations = [
         (0, Observation::<Port>::Byzantine(NodeId(0))),
         (1, Observation::Requested(NodeId(0), &RegisterOperation::Write('a'))),
-        (2, Observation::Requested(NodeId(1), &RegisterOperation::Read)),
+        (2, Observation::Requested(NodeId(1), &read)),
         (3, Observation::Indicated(NodeId(1), &value)),
     ];
     for name in ["termination", "regularity", "linearizability"] {

@@ -26,14 +26,14 @@ impl Call {
 fn calls(h: &History, replies: &[Event<Reply<Text>>]) -> Vec<Call> {
     let requests = h.requests::<RegisterOperation<Text>>();
     let call = |r: &Event<RegisterOperation<Text>>| {
-        let is_write = r.value != RegisterOperation::Read;
+        let is_write = matches!(r.value, RegisterOperation::Write(_));
         let is_own = |p: Point| p.node == r.node && h.same_incarnation(p, r.index);
         let identical_requests = points(&requests, |e| is_own(e.point) && e.value == r.value);
         let responses = points(replies, |e| {
             is_own(e.point)
                 && match &e.value {
                     Reply::Wrote(value) => r.value == RegisterOperation::Write(value.clone()),
-                    Reply::Value(_) => !is_write,
+                    Reply::Value(id, _) => r.value == RegisterOperation::Read(id.clone()),
                     Reply::Changed(_) => false,
                 }
         });
@@ -41,7 +41,7 @@ fn calls(h: &History, replies: &[Event<Reply<Text>>]) -> Vec<Call> {
         let values =
             match (&r.value, replies.iter().find(|e| Some(e.point) == end).map(|e| &e.value)) {
                 (RegisterOperation::Write(value), _) => vec![value.clone()],
-                (_, Some(Reply::Value(content))) => content.clone(),
+                (_, Some(Reply::Value(_, content))) => content.clone(),
                 _ => vec![],
             };
         Call { begin: r.point, end, is_write, values }
@@ -148,7 +148,7 @@ fn is_lost(
     };
     let is_own = |p: Point| p.node == w.begin.node && h.same_incarnation(p, w.begin.index);
     let mut reported_contents = select(replies, |reply| match reply {
-        Reply::Changed(content) | Reply::Value(content) => Some(content),
+        Reply::Changed(content) | Reply::Value(_, content) => Some(content),
         Reply::Wrote(_) => None,
     });
     reported_contents.retain(|s| is_own(s.point));

@@ -156,6 +156,9 @@ impl<S: Service, T: Clone> Executor<S, T> {
             }
             return self.reply(&waiter, key, Some(CallResult::Rejected), fx);
         }
+        if let Some(spans) = self.spans.as_mut().filter(|_| self.workers.is_saturated()) {
+            spans.push(Span::Queued(key, job.request.clone()));
+        }
         job.waiters = alloc::vec![waiter];
         let number = self.jobs.insert(job);
         self.workers.admit(number);

@@ -83,11 +83,12 @@ pub(crate) struct JobTiming {
     since: LocalTime,
 }
 
-/// A record of a finished call or request.
+/// A record of a finished call, or of a request that was queued or has finished.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Span<S: Service> {
     /// A call, with the subcall number of the request that made it.
     Called(CompletedCall<S::Request, S::Reply>, u32),
+    Queued(IdempotencyKey, S::Request),
     Served(IdempotencyKey, S::Request, ServerStatus, JobTiming),
 }
 

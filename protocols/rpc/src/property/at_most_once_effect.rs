@@ -77,11 +77,11 @@ impl EffectSet {
                 let conflicts_with = last.find(|(known, _)| *known == key).map(|(_, at)| at.0);
                 let when =
                     conflicts_with.map_or_else(|| "before".into(), |at| format!("at {}ms", at.at));
-                let (node, request) = (server.0, summary(&executed.request));
+                let (node, request) = (server.named(), summary(&executed.request));
                 let message = Description::about(
                     key,
                     format!(
-                        "node {node} executed {key} {request}, which had already taken effect {when}"
+                        "{node} executed {key} {request}, which had already taken effect {when}"
                     ),
                 );
                 Err(Violation {

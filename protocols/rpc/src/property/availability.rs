@@ -79,8 +79,7 @@ impl<S: Service> Property<Rpc<S>> for Availability {
             Some(RpcObservation::Begun { key, .. }) => {
                 self.pending.insert(key);
             }
-            Some(RpcObservation::Ended { key, outcome, .. }) => {
-                self.pending.remove(&key);
+            Some(RpcObservation::Ended { key, outcome, .. }) if self.pending.remove(&key) => {
                 self.completed += 1;
                 self.has_failure = true;
                 match outcome {

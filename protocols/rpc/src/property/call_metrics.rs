@@ -1,9 +1,9 @@
 //! Metrics for the cost and the outcomes of remote calls.
 
-use kernel::property::Stopwatch;
 use kernel::property::{
     CheckResult, Measurement, Metric, Moment, Observation, Property, RunEnd, Violation,
 };
+use kernel::property::{Column, Operations, Sample};
 
 use super::observer::{Observer, Occurrence, RpcObservation};
 use crate::IdempotencyKey;
@@ -17,12 +17,9 @@ use crate::service::Service;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct CallMetrics {
     observer: Observer,
-    pending: Stopwatch<IdempotencyKey>,
+    calls: Operations<IdempotencyKey, 3>,
     begun: u64,
-    ended: u64,
     succeeded: u64,
-    attempts: u64,
-    executions: u64,
 }
 
 impl CallMetrics {
@@ -46,43 +43,46 @@ impl<S: Service> Property<Rpc<S>> for CallMetrics {
         moment: Moment,
         observation: &Observation<'_, Rpc<S>>,
     ) -> Result<(), Violation> {
+        self.calls.observe(moment, observation);
         match self.observer.observe(moment, observation) {
-            Some(RpcObservation::Begun { key, .. }) => {
+            Some(RpcObservation::Begun { key, .. }) if self.calls.start_of(&key).is_none() => {
                 self.begun += 1;
-                self.pending.start(key, moment.at);
+                self.calls.start(key, key.client, moment.at);
+                self.calls.record(
+                    moment.at,
+                    moment,
+                    [Sample::None, Sample::None, Sample::of(false)],
+                );
             }
-            Some(RpcObservation::Crashed(node)) => {
-                self.pending.abandon(moment, |key| key.client == node)
-            }
-            Some(RpcObservation::Untrusted(node)) => self.pending.retain(|key| key.client != node),
             Some(RpcObservation::Ended { key, outcome, attempts, .. }) => {
-                self.pending.cancel(&key);
-                self.ended += 1;
-                self.succeeded += u64::from(matches!(outcome, CallOutcome::Success(_)));
-                self.attempts += u64::from(attempts);
+                let is_success = matches!(outcome, CallOutcome::Success(_));
+                let samples = [Sample::of(attempts), Sample::of(is_success), Sample::None];
+                self.succeeded += u64::from(self.calls.end(&key, moment, samples) && is_success);
             }
             Some(RpcObservation::Executed {
+                executed,
                 trusted: true,
                 occurrence: Occurrence::New | Occurrence::Rewound,
                 ..
-            }) => self.executions += 1,
+            }) => {
+                let start = self.calls.start_of(&executed.key).unwrap_or(moment.at);
+                self.calls.record(start, moment, [Sample::None, Sample::None, Sample::Ratio(1, 0)]);
+            }
             _ => (),
         }
         Ok(())
     }
 
     fn finish(&mut self, end: &RunEnd) -> CheckResult {
-        let measurements = [
-            Some(Measurement::count("calls", self.begun)),
-            Measurement::ratio("attempts", self.attempts, self.ended),
-            Measurement::ratio("success_ratio", self.succeeded, self.ended),
-            Measurement::abandoned("success_ratio", &self.pending.abandoned),
-            Measurement::ratio("executions", self.executions, self.begun),
-            Measurement::per_second("throughput", self.succeeded, end),
+        let columns = [
+            ("attempts", Column::Ratio),
+            ("success_ratio", Column::SuccessRatio),
+            ("executions", Column::Ratio),
         ];
-        let pending = ["attempts", "success_ratio", "executions"]
-            .map(|name| Measurement::pending(name, self.pending.starts(), end));
-        CheckResult::Measured(measurements.into_iter().chain(pending).flatten().collect())
+        let mut measurements = alloc::vec![Measurement::count("calls", self.begun)];
+        measurements.extend(self.calls.measure(columns, [], end));
+        measurements.extend(Measurement::per_second("throughput", self.succeeded, end));
+        CheckResult::Measured(measurements)
     }
 }
 
@@ -102,7 +102,12 @@ mod tests {
     fn reports_attempts_and_executions_per_call() {
         let mut harness = Harness::new(CallMetrics::default());
         let calls = |count| Measurement { name: "calls", value: MeasuredValue::Count(count) };
-        assert_eq!(harness.finish(), CheckResult::Measured(vec![calls(0)]));
+        let values = |result| {
+            let CheckResult::Measured(mut all) = result else { panic!() };
+            all.retain(|it| !matches!(it.value, MeasuredValue::Windows(_)));
+            all
+        };
+        assert_eq!(values(harness.finish()), [calls(0)]);
         let (add, read) = (harness.begin(0, Add(1)), harness.begin(0, Read));
         harness.begin(1, Read);
         harness.execute(2, add, Add(1), Value(1), Some(1));
@@ -120,6 +125,6 @@ mod tests {
         let attempts = ratio("attempts", 2, 2);
         let (success, executions) = (ratio("success_ratio", 1, 2), ratio("executions", 2, 3));
         let measured = vec![calls(3), attempts, success, executions];
-        assert_eq!(harness.finish(), CheckResult::Measured(measured));
+        assert_eq!(values(harness.finish()), measured);
     }
 }

@@ -59,8 +59,8 @@ impl<S: Service> DeadlineRespected<S> {
         let message = Description::about(
             key,
             format!(
-                "node {} began {key} {} at {}ms with a deadline of {}, and it had not ended at {due}ms",
-                key.client.0,
+                "{} began {key} {} at {}ms with a deadline of {}, and it had not ended at {due}ms",
+                key.client.named(),
                 summary(&call.request),
                 call.since.at,
                 call.deadline

@@ -88,18 +88,15 @@ impl<S: Service> Property<Rpc<S>> for EveryCallAnswered<S> {
     fn finish(&mut self, end: &RunEnd) -> CheckResult {
         let held = CheckResult::held(self.ended, "call");
         self.obligations.finish(end, "call", held, |expected, call, fate| {
-            let (node, request) = (call.node.0, summary(&call.data));
+            let (node, request) = (call.node.named(), summary(&call.data));
             match expected {
                 ExpectedEvent::Begin(..) => {
                     let fate = fate.describe("began", "never began");
-                    format!("node {node} was asked to call {request}, which {fate}").into()
+                    format!("{node} was asked to call {request}, which {fate}").into()
                 }
                 ExpectedEvent::End(key) => {
                     let fate = fate.describe("ended", "never ended");
-                    Description::about(
-                        key,
-                        format!("node {node} began {key} {request}, which {fate}"),
-                    )
+                    Description::about(key, format!("{node} began {key} {request}, which {fate}"))
                 }
             }
         })

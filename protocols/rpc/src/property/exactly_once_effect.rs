@@ -83,9 +83,9 @@ impl<S: Service> ExactlyOnceEffect<S> {
                         let message = Description::about(
                             key,
                             format!(
-                                "node {} applied {key} {request} as effect {effect}, a number that it had already \
+                                "{} applied {key} {request} as effect {effect}, a number that it had already \
                                 used, so its effects from that number on were lost",
-                                server.0
+                                server.named()
                             ),
                         );
                         return Err(Violation::new(moment, &[*server], message));
@@ -122,8 +122,8 @@ impl<S: Service> Property<Rpc<S>> for ExactlyOnceEffect<S> {
                 false => "began",
             };
             let fate = fate.describe("took effect", "did not take effect");
-            let (node, request) = (call.node.0, summary(request));
-            Description::about(key, format!("node {node} {action} {key} {request}, which {fate}"))
+            let (node, request) = (call.node.named(), summary(request));
+            Description::about(key, format!("{node} {action} {key} {request}, which {fate}"))
         })
     }
 }

@@ -76,12 +76,11 @@ impl<S: Service> HonestOutcome<S> {
         if !trusted || !self.not_executed.contains(key) {
             return Ok(());
         }
-        let (node, request, client) = (server.0, summary(&executed.request), key.client.0);
+        let (node, request, client) =
+            (server.named(), summary(&executed.request), key.client.named());
         let message = Description::about(
             key,
-            format!(
-                "node {node} executed {key} {request}, which node {client} had reported as not executed"
-            ),
+            format!("{node} executed {key} {request}, which {client} had reported as not executed"),
         );
         Err(Violation::new(moment, &[key.client, server], message).with_kind("false_failure"))
     }
@@ -105,10 +104,10 @@ impl<S: Service> HonestOutcome<S> {
         };
         let kind = if outcome.is_definite_failure() { "false_failure" } else { "false_success" };
         let nodes: Vec<_> = [client].into_iter().chain(server).collect();
-        let (node, outcome, request) = (client.0, summary(outcome), summary(&call.request));
+        let (node, outcome, request) = (client.named(), summary(outcome), summary(&call.request));
         let message = Description::about(
             key,
-            format!("node {node} reported {outcome} for {key} {request}, but {reason}"),
+            format!("{node} reported {outcome} for {key} {request}, but {reason}"),
         );
         Err(Violation::new(moment, &nodes, message).with_kind(kind))
     }
@@ -123,13 +122,13 @@ impl<S: Service> CallExecutions<S> {
                 [] => Some(("no server executed it".into(), None)),
                 replies if replies.iter().any(|(_, known)| known == reply) => None,
                 [(server, response), ..] => {
-                    let message = format!("node {} responded {}", server.0, summary(response));
+                    let message = format!("{} responded {}", server.named(), summary(response));
                     Some((message, Some(*server)))
                 }
             },
             CallOutcome::Rejected | CallOutcome::Failed(_) => self
                 .executed_by
-                .map(|server| (format!("node {} executed it", server.0), Some(server))),
+                .map(|server| (format!("{} executed it", server.named()), Some(server))),
             CallOutcome::Expired | CallOutcome::Unknown => None,
         }
     }

@@ -1,8 +1,7 @@
 //! The latency metric of remote calls.
 
-use kernel::property::{
-    CheckResult, Measurement, Metric, Moment, Observation, Property, RunEnd, Stopwatch, Violation,
-};
+use kernel::property::{CheckResult, Metric, Moment, Observation, Property, RunEnd, Violation};
+use kernel::property::{Column, Operations, Sample};
 
 use super::observer::{Observer, RpcObservation};
 use crate::port::{CallOutcome, IdempotencyKey, Rpc};
@@ -17,8 +16,7 @@ use crate::service::Service;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Latency {
     observer: Observer,
-    calls: Stopwatch<IdempotencyKey>,
-    failed: u64,
+    calls: Operations<IdempotencyKey>,
 }
 
 impl Latency {
@@ -35,21 +33,16 @@ impl<S: Service> Property<Rpc<S>> for Latency {
         moment: Moment,
         observation: &Observation<'_, Rpc<S>>,
     ) -> Result<(), Violation> {
+        self.calls.observe(moment, observation);
         match self.observer.observe(moment, observation) {
-            Some(RpcObservation::Begun { key, .. }) => self.calls.start(key, moment.at),
+            Some(RpcObservation::Begun { key, .. }) => self.calls.start(key, key.client, moment.at),
             Some(RpcObservation::Ended { key, outcome, .. }) => {
-                if let CallOutcome::Success(_) = outcome {
-                    self.calls.stop(&key, moment);
-                } else {
-                    self.failed += u64::from(self.calls.is_running(&key));
-                    self.calls.cancel(&key);
-                }
-            }
-            Some(RpcObservation::Crashed(node)) => {
-                self.calls.abandon(moment, |key| key.client == node)
-            }
-            Some(RpcObservation::Untrusted(node)) => {
-                self.calls.retain(|key| key.client != node);
+                let is_success = matches!(outcome, CallOutcome::Success(_));
+                self.calls.end(
+                    &key,
+                    moment,
+                    [if is_success { Sample::Elapsed } else { Sample::Failed }],
+                );
             }
             _ => (),
         }
@@ -57,9 +50,7 @@ impl<S: Service> Property<Rpc<S>> for Latency {
     }
 
     fn finish(&mut self, end: &RunEnd) -> CheckResult {
-        let mut measurements = self.calls.measurements("call_latency", end);
-        measurements.extend(Measurement::failed("call_latency", self.failed));
-        CheckResult::Measured(measurements)
+        CheckResult::Measured(self.calls.measure([("call_latency", Column::Latency)], [], end))
     }
 }
 
@@ -67,6 +58,7 @@ impl<S: Service> Property<Rpc<S>> for Latency {
 mod tests {
     use kernel::either::Either;
     use kernel::id::NodeId;
+    use kernel::property::Totals;
     use kernel::time::SimDuration;
     use kernel::time::SimTime;
 
@@ -107,7 +99,7 @@ mod tests {
 
         /// Returns the number of samples, and the minimum and maximum latency in milliseconds.
         fn measured(&self) -> (u64, u64, u64) {
-            let latencies = &self.0.calls.durations;
+            let [Totals { durations: latencies, .. }] = self.0.calls.totals();
             let ms = |time: Option<SimDuration>| time.map_or(0, |time| time.as_nanos() / 1_000_000);
             (latencies.count(), ms(latencies.min()), ms(latencies.max()))
         }
@@ -154,7 +146,7 @@ mod tests {
         harness.observe(9, &Observation::Byzantine(N1));
         harness.ends(10, N1, 1, success());
         assert_eq!(harness.measured().0, 0);
-        assert!(harness.0.calls.is_idle());
+        assert_eq!(harness.0.calls.open_count(), 0);
         harness.begins(20, N0, 5);
         harness.ends(24, N0, 5, success());
         assert_eq!(harness.measured(), (1, 4, 4));

@@ -114,6 +114,8 @@ impl Observer {
             | Observation::Disrupted(_)
             | Observation::Absent(_)
             | Observation::Recovered(_)
+            | Observation::WindowStart(_)
+            | Observation::RestartScheduled(_)
             | Observation::Healed => return None,
         })
     }

@@ -54,11 +54,11 @@ impl<S: Service> Property<Rpc<S>> for SingleWriter {
         if latest <= token {
             return Ok(());
         }
-        let (node, key, request) = (server.0, executed.key, summary(&executed.request));
+        let (node, key, request) = (server.named(), executed.key, summary(&executed.request));
         let message = Description::about(
             key,
             format!(
-                "node {node} executed {key} {request} after {latest_key} had written under {latest}"
+                "{node} executed {key} {request} after {latest_key} had written under {latest}"
             ),
         );
         Err(Violation {

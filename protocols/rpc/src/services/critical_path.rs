@@ -199,8 +199,8 @@ impl CriticalPath {
     fn on_call(&mut self, call: &Reported<CallSpan>) {
         let caller = self.services.get(&call.node).map_or("", Text::as_str);
         let (span, [from, until]) = (&call.span, self.window);
-        let at = call.end.at.since(SimTime::ZERO);
-        if from.is_some_and(|from| at < from) || until.is_some_and(|until| at > until) {
+        let at = start(call, span.total).since(SimTime::ZERO);
+        if from.is_some_and(|from| at < from) || until.is_some_and(|until| at >= until) {
             return;
         }
         let is_covered = (self.scope.as_ref())

@@ -23,8 +23,6 @@ pub(super) use builder::Builder;
 /// A valid service graph.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Graph {
-    /// The end of the workload, in a rerun that lets unfinished operations finish.
-    pub drain_from: Option<SimDuration>,
     /// The services in the order of their nodes. At least one is a client.
     pub services: Vec<ServiceInfo>,
     pub endpoints: Vec<Endpoint>,

@@ -12,7 +12,7 @@ use kernel::time::SimDuration;
 use super::graph::SharedGraph;
 use crate::services::property::{CALL_METRICS, METRICS};
 
-const EDGE_METRICS: [&str; 5] = ["calls", "success_ratio", "attempts", "call_latency", "pool_wait"];
+const EDGE_METRICS: [&str; 4] = ["success_ratio", "attempts", "call_latency", "pool_wait"];
 const SERVICE_METRICS: [&str; 4] = ["replicas", "utilization", "thread_utilization", "hit_ratio"];
 const UTILIZATIONS: [(&str, &str); 2] = [("utilization", "CPU"), ("thread_utilization", "threads")];
 /// The maximum number of nodes whose utilization is measured separately.
@@ -113,7 +113,10 @@ fn edge_label(metrics: &dyn LabeledValues, edge: &str) -> Option<Label> {
     let latency = percentile("call_latency", 500).zip(percentile("call_latency", 990));
     let attempts = metrics.value("attempts", edge).filter(|attempts| *attempts >= 1.005);
     let lines = [
-        Some(format!("{} calls/s", rounded(metrics.value("calls", edge)? / metrics.seconds()))),
+        Some(format!(
+            "{} calls/s",
+            rounded(metrics.started("success_ratio", edge)? / metrics.seconds())
+        )),
         latency.map(|(p50, p99)| format!("p50 {p50}, p99 {p99}")),
         Some(format!("{}% errors", rounded(100.0 * errors))),
         attempts.map(|attempts| format!("{attempts:.2} attempts per call")),

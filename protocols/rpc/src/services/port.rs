@@ -111,9 +111,9 @@ pub enum Indication {
     Calling(IdempotencyKey, Text),
     /// A cache returned, stored or removed a row.
     Cache(CacheEvent),
-    /// A poll started in a rerun whose workload ends at this time. The metrics omit the polls after that time.
-    #[display("poll {_0} started")]
-    Polling(IdempotencyKey, SimDuration),
+    /// A request arrived at a server that has no free thread or core.
+    #[display("request {_0} for {} queued", _1.as_str())]
+    Queued(IdempotencyKey, Text),
     /// A queue stored the message of this call.
     #[display("message {_0} enqueued")]
     Enqueued(IdempotencyKey),

@@ -149,15 +149,6 @@ impl ProtocolSpec for ServicesSettings {
         self.links_duplicate = true;
     }
 
-    fn drain_from(&mut self, at: SimDuration) {
-        let graph = Arc::make_mut(&mut self.graph.0);
-        graph.drain_from = Some(at);
-        for service in &mut graph.services {
-            service.settings.kill.retain(|it| it.at < at);
-            service.settings.upgrade.take_if(|it| it.at >= at);
-        }
-    }
-
     fn instrumentation(&self) -> Instrumentation {
         let faults = self.graph.services.iter().flat_map(|it| {
             let fields = [

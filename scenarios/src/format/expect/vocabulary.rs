@@ -38,7 +38,8 @@ impl<'p> AssertionVocabulary<'p> {
             invariants.push(confidentiality::INFO.name);
         }
         let is_measurable = |metric: &MetricInfo| {
-            metric.name != metrics::MEMORY.name || !configured.entry.is_opaque
+            metric.name != metrics::MEMORY.name
+                || configured.nodes == crate::registry::NodeKind::Native
         };
         let metrics = metrics::available_metrics(configured.entry.metrics.clone());
         AssertionVocabulary {

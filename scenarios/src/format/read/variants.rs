@@ -2,7 +2,7 @@
 
 use super::OwnedOverride;
 use super::overrides::path_segments;
-use crate::format::scenario::{is_valid_directory_name, reserved_name_label};
+use crate::format::parse::{is_valid_directory_name, reserved_name_label};
 use crate::syntax::context::Context;
 use crate::syntax::diagnostic::{Code, Diagnostic};
 use crate::syntax::message_text::{join_names_or_none, sanitize_input};

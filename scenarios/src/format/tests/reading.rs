@@ -233,8 +233,7 @@ fn workload_repeats_at_fixed_or_random_intervals() {
     };
     assert_eq!(period.schedule, repeated);
     // Omitted optional fields must not appear in the text, because the text keys the entry's random draws.
-    let text =
-        r#"(every: "5ms", from: "0s", until: "1s", numbered: true, node: 0, do: Multicast("x"))"#;
+    let text = r#"(every: "5ms", from: "0s", until: "1s", node: 0, do: Multicast("x"))"#;
     assert_eq!(period.text, text);
     let random = schedule("every: Exponential(mean: \"lag\"), from: \"1s\", count: 1_000_000");
     let (mean, min, max) = (ms(5), SimDuration::ZERO, None);
@@ -246,7 +245,7 @@ fn workload_repeats_at_fixed_or_random_intervals() {
         count: Some(1_000_000),
     };
     assert_eq!(random.schedule, repeated);
-    let text = r#"(every: Exponential(mean: "5ms", min: "0s"), from: "1s", count: 1000000, numbered: true, node: 0, do: Multicast("x"))"#;
+    let text = r#"(every: Exponential(mean: "5ms", min: "0s"), from: "1s", count: 1000000, node: 0, do: Multicast("x"))"#;
     assert_eq!(random.text, text);
     let set = scenario_with(
         "workload: [(every: Pareto(scale: \"1ms\", shape: 2), until: \"1s\", node: 0, do: Multicast(\"x\"))],",

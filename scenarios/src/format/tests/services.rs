@@ -159,7 +159,7 @@ impl Property<Calls> for NoCrash {
     fn observe(&mut self, at: Moment, event: &Observation<'_, Calls>) -> Result<(), Violation> {
         match event {
             Observation::Crashed(node) => {
-                Err(Violation::new(at, &[*node], format!("node {} crashed", node.0)))
+                Err(Violation::new(at, &[*node], format!("{} crashed", node.named())))
             }
             _ => Ok(()),
         }

@@ -4,6 +4,7 @@
 //! their occurrences, such as single lost messages. The result is 1-minimal: the failure occurs with only these causes,
 //! and does not occur if any one of them is also removed.
 
+use crate::run::policy::Policy;
 use kernel::property::ViolationKind;
 
 use super::trials::{Budget, Trials};
@@ -15,10 +16,6 @@ use crate::run::execute::{
 use crate::run::judge::{AssertionResult, Run, judge};
 use crate::run::plan;
 
-/// Maximum number of reruns per failure and stage of the search.
-const RERUNS_MAX: u64 = 200;
-/// Like [`RERUNS_MAX`], for reruns that start processes.
-const PROGRAM_RERUNS_MAX: u64 = 24;
 /// Number of events that each stage can simulate.
 const EVENTS_MAX: u64 = 1_000_000;
 /// Number of reruns that the first stage can afford, however long the run is.
@@ -84,8 +81,7 @@ pub(super) fn all_faults(scenario: &Scenario, run: &Run) -> Vec<Cause> {
 /// Finds a minimal set of causes for a failure of `run`.
 pub(super) fn find(trials: &mut Trials<'_>, run: &Run, target: Target) -> Causes {
     let scenario = trials.scenario;
-    let runs =
-        if scenario.protocol.hosting.program.is_some() { PROGRAM_RERUNS_MAX } else { RERUNS_MAX };
+    let runs = Policy::of(scenario).reruns_max;
     let events = EVENTS_MAX.max(run.metrics.events.saturating_mul(RERUNS_MIN));
     let mut search = CauseSearch { trials, original: run, target, budget: Budget { runs, events } };
     let mut list = all_faults(scenario, run);

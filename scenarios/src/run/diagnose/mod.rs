@@ -1,10 +1,10 @@
 //! The third stage of a run: simulates variations of the scenario to find the causes of a result.
 
 mod causes;
-pub(super) mod drain;
 mod explain;
 mod trials;
 
+use crate::run::policy::Policy;
 use engine::trace::{Trace, TraceEvent, text};
 
 use super::execute::cluster::RecordingOptions;
@@ -18,7 +18,7 @@ pub(super) use trials::trial;
 /// Explains each violation and the panic of a run. This may show that the scenario is nondeterministic.
 pub fn diagnose(scenario: &Scenario, run: &mut Run) {
     if run.divergence.is_none() && run.hosting_error().is_none() {
-        explain(scenario, run, scenario.protocol.hosting.is_reproducible());
+        explain(scenario, run, Policy::of(scenario).can_repeat);
     }
 }
 

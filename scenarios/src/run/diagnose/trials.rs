@@ -4,16 +4,13 @@ use std::collections::BTreeMap;
 
 use engine::sim::StopReason;
 
-use super::drain;
 use crate::format::Scenario;
 use crate::run::execute::{Probes, TimeSeries, Variation, execute};
 use crate::run::judge::{Run, judge};
 
 /// Simulates a variation and evaluates its assertions.
 pub(in crate::run) fn trial(scenario: &Scenario, variation: &Variation, probes: Probes<'_>) -> Run {
-    let mut run = judge(scenario, execute(scenario, variation, probes));
-    drain::decide(scenario, variation, &mut run);
-    run
+    judge(scenario, execute(scenario, variation, probes))
 }
 
 /// The results of the variations of one scenario. They have no traces or time series.

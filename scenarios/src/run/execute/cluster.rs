@@ -3,12 +3,14 @@
 use std::collections::BTreeSet;
 use std::rc::Rc;
 
+use crate::engine_builder::NodeScope;
 use base::link::{
     CongestionControl, DEFAULT_MAX_BACKLOG, Keyring, LinkConfig, RetransmissionConfig,
     RetransmitUntil, Rto, StubbornConfig, Ttl,
 };
 use engine::sim::AnyEngine;
 use engine::trace::{Recorder, TraceSink};
+use kernel::id::NodeId;
 use kernel::property::{Metric, MetricKind};
 use kernel::time::SimDuration;
 
@@ -45,7 +47,7 @@ pub(super) fn build_cluster(scenario: &Scenario, latency: LatencyMode) -> Experi
         links: links(scenario),
         may_duplicate: may_duplicate(scenario),
         keys: keys_from_seed(scenario.seed),
-        jobs: plan::scheduled_jobs(scenario).collect(),
+        jobs: plan::workload(scenario),
         monitor_config: checks_and_metrics(scenario),
         instance: None,
         history: None,
@@ -96,7 +98,15 @@ pub(in crate::run) fn checks_and_metrics(scenario: &Scenario) -> MonitorConfig {
     let properties = property_assertions(scenario).map(|(index, name, within)| RequestedProperty {
         name: name.to_owned(),
         within,
-        scope: scenario.expect[index].scope.clone(),
+        scope: match (
+            &scenario.expect[index].scope,
+            scenario.protocol.instrumentation.property_scopes.iter().find(|it| it.0 == name),
+        ) {
+            (NodeScope::All, Some(&(_, count))) => {
+                NodeScope::Only((0..count).map(NodeId).collect())
+            }
+            (scope, _) => scope.clone(),
+        },
     });
     let mut requested: Vec<Metric> = scenario.port_metrics();
     let mut assertions = scenario.expect.iter();

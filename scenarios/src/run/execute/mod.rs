@@ -1,6 +1,7 @@
 //! The first stage of a run: builds an engine and simulates a [`Variation`] of a scenario. No other module builds an engine.
 
 pub(super) mod cluster;
+mod continuation;
 mod panic;
 mod time_series;
 mod variation;
@@ -14,6 +15,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::thread;
 
+use crate::registry::NodeKind;
 use base::byzantine::ByzantineBehavior;
 use engine::sim::{
     AnyEngine, Bounds, Exploration, ExplorationProgress, ExploreError, InstanceConfig, SimOutcome,
@@ -27,7 +29,7 @@ use kernel::time::SimDuration;
 use super::plan::{self, LatencyMode};
 use crate::engine_builder::{Experiment, Keys, RecordedObservation, SharedHistory};
 use crate::format::Scenario;
-use crate::metrics::Metrics;
+use crate::metrics::{Metrics, Tables, final_measurements, split_tables};
 use cluster::{
     RecordingOptions, RecordingTarget, build_cluster, enable_recording, keys_from_seed,
     may_duplicate,
@@ -38,7 +40,7 @@ use time_series::MetricSampler;
 pub use time_series::TimeSeries;
 pub use variation::{Cause, Causes, MessageKey, Minimality, Occurrence};
 pub(crate) use variation::{CheckSelection, FaultSelection, Variation};
-pub(super) use variation::{Drain, NetworkVariation, is_rejoin};
+pub(super) use variation::{NetworkVariation, is_rejoin};
 pub use weakening::FaultClass;
 pub(crate) use weakening::Weakening;
 
@@ -67,6 +69,17 @@ pub(super) struct Probes<'s> {
     pub(super) recovery_times: bool,
     /// Lists the messages that the selected faults affect. Requires [`FaultSelection::Only`].
     pub(super) message_faults: bool,
+    pub(super) inspector: Option<&'s mut dyn Inspector>,
+}
+
+/// A probe that examines the engine between steps.
+pub(super) trait Inspector: Send {
+    /// Receives the observations since the last call, and returns the number of the event after which the next call is due.
+    fn inspect(
+        &mut self,
+        engine: &mut AnyEngine<'_>,
+        observations: Vec<RecordedObservation>,
+    ) -> u64;
 }
 
 impl Probes<'_> {
@@ -96,7 +109,11 @@ impl Execution {
     ) -> Execution {
         let metrics =
             Metrics::from_outcome(&outcome, scenario.nodes, steps, scenario.port_metrics());
-        let time_series = MetricSampler::default().finish(scenario, metrics);
+        let time_series = MetricSampler::default().finish(
+            scenario,
+            metrics,
+            split_tables(final_measurements(&outcome)).1,
+        );
         Execution { outcome, time_series, panicked, message_faults: Vec::new() }
     }
 }
@@ -105,12 +122,16 @@ impl Execution {
 pub(super) fn execute(scenario: &Scenario, variation: &Variation, probes: Probes<'_>) -> Execution {
     let filter = probes.message_faults.then(|| variation.message_filter(true)).flatten();
     let simulation = isolated(scenario, || {
+        let history = SharedHistory::default();
         let mut engine = build_engine(scenario, variation, |experiment| {
+            let has_spans =
+                probes.inspector.is_some() && scenario.protocol.entry.decode_span.is_some();
+            experiment.history = has_spans.then(|| history.clone());
             if let Some(filter) = &filter {
                 experiment.setup.network.filter = Some(filter.clone());
             }
         });
-        simulate(&mut engine, scenario, probes)
+        simulate(&mut engine, scenario, variation, probes, &history)
     });
     let message_faults = filter.map(|it| it.occurrences()).unwrap_or_default();
     Execution { message_faults, ..simulation.measure(scenario, variation) }
@@ -196,6 +217,7 @@ pub fn real_time_engine(
     // The keys of the link layer need not be secret, because the transport authenticates the sender of every message.
     let mut engine = build_engine(scenario, &Variation::default(), |experiment| {
         (experiment.instance, experiment.history) = (Some(instance), history);
+        experiment.setup.limits.horizon = SimDuration::ZERO;
     });
     // Record everything, because a real-time run cannot be repeated to explain a failure.
     enable_recording(&mut engine, scenario, (FULL_RECORDING, None));
@@ -210,13 +232,14 @@ pub(crate) fn explore_engine(
     bounds: Bounds,
     progress: &mut dyn FnMut(ExplorationProgress) -> ControlFlow<()>,
 ) -> Result<Result<Exploration, ExploreError>, u64> {
-    if scenario.protocol.entry.is_opaque {
+    if scenario.protocol.nodes != NodeKind::Native {
         return Ok(Err(ExploreError::OpaqueState));
     }
     if scenario.workload.iter().any(|it| it.schedule.is_closed_loop()) {
         return Ok(Err(ExploreError::ClosedLoop));
     }
     let mut engine = build_engine(scenario, &Variation::default(), |experiment| {
+        experiment.setup.limits.horizon = SimDuration::ZERO;
         let monitors = &mut experiment.monitor_config;
         monitors.metrics.clear();
         for property in monitors.properties.iter_mut().filter(|it| it.within > SimDuration::ZERO) {
@@ -263,7 +286,7 @@ impl Executor {
         if scenario.protocol.hosting.interposer.is_some() {
             return execute(scenario, variation, probes);
         }
-        let faults = plan::plan_faults(scenario);
+        let (faults, _names) = (plan::plan_faults(scenario), scenario.names.enter());
         let roles = Roles {
             byzantine: faults.behaviors,
             job_nodes: plan::scheduled_jobs(scenario).map(|it| it.job.nodes).collect(),
@@ -284,9 +307,10 @@ impl Executor {
                 ReusableEngine { engine, roles, keys }
             }
         };
-        let simulation = simulate(&mut current.engine, scenario, probes);
+        let simulation =
+            simulate(&mut current.engine, scenario, variation, probes, &SharedHistory::default());
         // A panic leaves the engine in the middle of a step, so it cannot be reused.
-        self.previous = simulation.panicked.is_none().then_some(current);
+        self.previous = simulation.is_reusable.then_some(current);
         simulation.measure(scenario, variation)
     }
 }
@@ -307,6 +331,10 @@ fn build_engine<'s>(
 /// Calls `work`, which builds and runs one engine. If the protocol has an interposer, the call happens on a new thread,
 /// so that the run does not inherit thread-local state such as that of `thread_rng`.
 fn isolated<T: Send>(scenario: &Scenario, work: impl FnOnce() -> T + Send) -> T {
+    let work = || {
+        let _names = scenario.names.enter();
+        work()
+    };
     let Some(interposer) = scenario.protocol.hosting.interposer else {
         return work();
     };
@@ -329,10 +357,18 @@ fn isolated<T: Send>(scenario: &Scenario, work: impl FnOnce() -> T + Send) -> T 
 struct Simulation {
     outcome: SimOutcome,
     sampler: MetricSampler,
+    tables: Tables,
+    is_reusable: bool,
     panicked: Option<ProtocolPanic>,
 }
 
-fn simulate<'s>(engine: &mut AnyEngine<'s>, scenario: &Scenario, probes: Probes<'s>) -> Simulation {
+fn simulate<'s>(
+    engine: &mut AnyEngine<'s>,
+    scenario: &Scenario,
+    variation: &Variation,
+    probes: Probes<'s>,
+    history: &SharedHistory,
+) -> Simulation {
     if let Some(target) = probes.trace {
         enable_recording(engine, scenario, target);
     }
@@ -341,26 +377,39 @@ fn simulate<'s>(engine: &mut AnyEngine<'s>, scenario: &Scenario, probes: Probes<
     }
     let mut sampler = MetricSampler::new(scenario, probes.time_series);
     let result = catch_panic(engine, |engine| {
-        sampler.sample_run(engine);
+        sampler.start_windows(engine);
+        if let Some(inspector) = probes.inspector {
+            let (mut target, mut is_running) = (0, true);
+            while is_running {
+                is_running = sampler.run_to(engine, target);
+                target = inspector.inspect(engine, history.take());
+            }
+        }
+        sampler.run_to(engine, u64::MAX);
         engine.run()
     });
-    match result {
-        Ok(outcome) => {
-            Simulation { panicked: panic::check_declarations(scenario, &outcome), outcome, sampler }
-        }
-        Err(panic) => {
-            Simulation { outcome: engine.outcome_after_panic(), panicked: Some(panic), sampler }
-        }
+    let (panicked, mut outcome) = match result {
+        Ok(outcome) => (panic::check_declarations(scenario, &outcome), outcome),
+        Err(panic) => (Some(panic), engine.outcome_after_panic()),
+    };
+    let result = continuation::finish_operations(engine, scenario, variation, &mut outcome);
+    let is_reusable = panicked.is_none() && result.is_ok();
+    Simulation {
+        outcome,
+        sampler,
+        tables: result.unwrap_or_else(|tables| tables),
+        is_reusable,
+        panicked,
     }
 }
 
 impl Simulation {
     fn measure(self, scenario: &Scenario, variation: &Variation) -> Execution {
-        let Simulation { outcome, sampler, panicked } = self;
+        let Simulation { outcome, sampler, tables, panicked, .. } = self;
         let mut metrics =
             Metrics::from_outcome(&outcome, scenario.nodes, None, scenario.port_metrics());
         metrics.steps = communication_steps(scenario, variation, &outcome, &metrics);
-        let time_series = sampler.finish(scenario, metrics);
+        let time_series = sampler.finish(scenario, metrics, tables);
         Execution { outcome, time_series, panicked, message_faults: Vec::new() }
     }
 }

@@ -9,7 +9,7 @@ use engine::sim::{AnyEngine, MetricsSnapshot};
 use kernel::time::{SimDuration, SimTime};
 
 use crate::format::{AssertionKind, Scenario, TimeWindow};
-use crate::metrics::{MEMORY, Metrics};
+use crate::metrics::{MEMORY, Metrics, Tables};
 
 /// The initial interval between periodic snapshots.
 const INITIAL_INTERVAL: SimDuration = SimDuration::from_micros(100);
@@ -61,16 +61,22 @@ impl MetricSampler {
         }
     }
 
-    /// Advances the engine through all snapshot times and takes a snapshot at each one.
-    pub(super) fn sample_run(&mut self, engine: &mut AnyEngine<'_>) {
-        while let Some((at, required)) = self.next_snapshot_time() {
-            if !engine.run_until(at) {
-                return;
+    /// Advances the engine, and takes the snapshots that are due, until the event `event`. Returns `false` if the run stops first.
+    pub(super) fn run_to(&mut self, engine: &mut AnyEngine<'_>, event: u64) -> bool {
+        while let Some((at, is_required)) = self.next_snapshot_time() {
+            let is_running = engine.run_to_either(event, at);
+            if !is_running || engine.position().event >= event {
+                return is_running;
             }
-            let reading = engine.snapshot(at);
-            self.snapshots.push(Sample { reading, is_required: required });
+            self.snapshots.push(Sample { reading: engine.snapshot(at), is_required });
             self.downsample();
         }
+        engine.run_to(event)
+    }
+
+    /// Starts the time windows of the assertions.
+    pub(super) fn start_windows(&self, engine: &mut AnyEngine<'_>) {
+        self.required_times.iter().for_each(|at| engine.start_window(*at));
     }
 
     /// Returns the time of the next snapshot, and whether an assertion requires it.
@@ -108,8 +114,8 @@ impl MetricSampler {
         self.snapshots = kept;
     }
 
-    /// Builds the time series from the snapshots and the final metrics of the run.
-    pub(super) fn finish(self, scenario: &Scenario, end: Metrics) -> TimeSeries {
+    /// Builds the time series from the snapshots, the final metrics of the run and its operations.
+    pub(super) fn finish(self, scenario: &Scenario, end: Metrics, tables: Tables) -> TimeSeries {
         let metrics = |snapshot: Sample| {
             let port_metrics = end.port_metrics.clone();
             let moment = snapshot.reading.at;
@@ -118,7 +124,7 @@ impl MetricSampler {
         };
         let mut snapshots: Vec<_> = self.snapshots.into_iter().map(metrics).collect();
         snapshots.push((SimTime::from_nanos(end.virtual_time_ns), end));
-        TimeSeries { snapshots }
+        TimeSeries { snapshots, tables }
     }
 }
 
@@ -141,15 +147,28 @@ fn merge_gauges(gauges: &mut Gauges, before: Gauges) {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TimeSeries {
     snapshots: Vec<(SimTime, Metrics)>,
+    /// The operations that started during the run.
+    tables: Tables,
 }
 
 impl TimeSeries {
-    /// Returns the metrics of the whole run.
-    pub(in crate::run) fn total(&self) -> Metrics {
-        self.between(None, None)
+    /// Returns the time at which the run ended.
+    #[must_use]
+    pub fn end(&self) -> SimTime {
+        self.snapshots.last().map_or(SimTime::ZERO, |it| it.0)
     }
 
-    /// Returns the metrics of a time window. Any part of the window after the end of the run counts as empty.
+    /// Returns the metrics of the whole run.
+    pub(in crate::run) fn total(&self) -> Metrics {
+        self.with_operations(None, None)
+    }
+
+    fn with_operations(&self, from: Option<SimTime>, to: Option<SimTime>) -> Metrics {
+        let starts = from.unwrap_or(SimTime::ZERO)..to.unwrap_or(SimTime::from_nanos(u64::MAX));
+        self.between(from, to).with_operations(&self.tables, starts)
+    }
+
+    /// Returns the metrics of a time window. Ratios and latencies cover the operations that started in it. Any part of the window after the end of the run counts as empty.
     ///
     /// Returns `None` if no snapshot was taken at a boundary of the window, as in a real-time run.
     #[must_use]
@@ -159,10 +178,10 @@ impl TimeSeries {
         let has_snapshot =
             |at: SimTime| at >= *end || self.snapshots.iter().any(|(taken_at, _)| *taken_at == at);
         let has_snapshots = from.into_iter().chain(to).all(has_snapshot);
-        has_snapshots.then(|| self.between(from, to))
+        has_snapshots.then(|| self.with_operations(from, to))
     }
 
-    pub(in crate::run) fn between(&self, from: Option<SimTime>, to: Option<SimTime>) -> Metrics {
+    fn between(&self, from: Option<SimTime>, to: Option<SimTime>) -> Metrics {
         let last = self.snapshots.len() - 1;
         let index = |at: SimTime| {
             let found = self.snapshots.iter().position(|(taken_at, _)| *taken_at >= at);
@@ -188,7 +207,7 @@ impl TimeSeries {
     /// Divides the time after `since` into consecutive windows, and returns the end time and the metrics of each
     /// window.
     ///
-    /// Every window except the last is at least `length` long.
+    /// An operation counts in the window in which it ended, so that an outage is visible. Every window except the last is at least `length` long.
     pub fn windows(&self, since: SimTime, length: SimDuration) -> Vec<(SimTime, Metrics)> {
         let mut begin = since;
         let mut all = Vec::new();

@@ -20,7 +20,6 @@ pub(crate) struct Variation {
     pub(crate) checks: CheckSelection,
     /// A replacement for `stop.events`.
     pub(crate) max_events: Option<u64>,
-    pub(crate) drain: Option<Drain>,
 }
 
 /// The faults that an execution injects.
@@ -68,13 +67,6 @@ impl CheckSelection {
     }
 }
 
-/// An early end of the requests and faults, which lets the open operations finish.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Drain {
-    pub(crate) from: SimDuration,
-    pub(crate) duration: SimDuration,
-}
-
 impl Variation {
     /// Returns this variation without checks.
     pub(in crate::run) fn unchecked(&self) -> Variation {
@@ -96,7 +88,7 @@ impl Variation {
     }
 
     pub(super) fn apply(&self, scenario: &Scenario, experiment: &mut Experiment) {
-        let Experiment { setup, jobs, monitor_config, .. } = experiment;
+        let Experiment { setup, monitor_config, .. } = experiment;
         match &self.faults {
             FaultSelection::All => (),
             FaultSelection::Only(causes) => keep_only(setup, causes),
@@ -117,14 +109,6 @@ impl Variation {
             monitor_config.properties.iter_mut().filter(|it| !self.checks.includes(&it.name));
         skipped.for_each(|it| it.scope = NodeScope::None);
         setup.limits.max_events = self.max_events.unwrap_or(setup.limits.max_events);
-        if let Some(Drain { from, duration }) = self.drain {
-            setup.limits.drain_from = Some(from);
-            setup.limits.max_time = from.saturating_add(duration);
-            jobs.retain(|it| it.job.at < from);
-            for repeat in jobs.iter_mut().filter_map(|it| it.job.repeat.as_mut()) {
-                repeat.until = repeat.until.min(from);
-            }
-        }
     }
 }
 

@@ -1,5 +1,6 @@
 //! Classes of fault, and their removal from a run.
 
+use crate::run::policy::Policy;
 use derive_more::Display;
 use engine::sim::{Action, FaultDuration, NetworkPartition, Setup};
 use kernel::random::Probability;
@@ -68,7 +69,7 @@ impl FaultClass {
                 FaultClass::Membership
             }
             FaultKind::Kill { .. } => FaultClass::Kill,
-            FaultKind::Crash { .. } if scenario.protocol.entry.info.is_black_box => {
+            FaultKind::Crash { .. } if !Policy::of(scenario).shows_messages => {
                 FaultClass::PowerLoss
             }
             FaultKind::Crash { .. } => FaultClass::Crash,

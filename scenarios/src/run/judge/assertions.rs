@@ -279,11 +279,8 @@ fn check_sometimes(
         match (outcome.marks.get(goal), verdict.map(|verdict| &verdict.result)) {
             (Some(mark), _) => {
                 let (at, node, event) =
-                    (format_instant(mark.first.at), mark.node.0, mark.first.event);
-                (
-                    AssertionStatus::Held,
-                    format!("first occurred at {at} on node {node} (event {event})"),
-                )
+                    (format_instant(mark.first.at), mark.node.named(), mark.first.event);
+                (AssertionStatus::Held, format!("first occurred at {at} on {node} (event {event})"))
             }
             (None, Some(property::CheckResult::Held(detail))) => {
                 (AssertionStatus::Held, detail.clone())

@@ -1,11 +1,12 @@
 //! Checks a bound on a metric. Each [`Doubt`] widens the measured value to an interval, and the bound is decided only if the
 //! whole interval is on one side of it.
 
-use engine::sim::{Interarrival, SimOutcome, StopReason};
+use engine::sim::{SimOutcome, StopReason};
 use kernel::property::{Moment, Violation};
 use kernel::summary::pluralize;
 use kernel::time::{SimDuration, SimTime, format_instant};
 
+use super::Run;
 use super::breakdown;
 use super::result::{AssertionResult, AssertionStatus, Doubt, Truncation, empty_result};
 use crate::format::{
@@ -13,17 +14,52 @@ use crate::format::{
 };
 use crate::metrics::{self, MetricValue, Metrics};
 use crate::run::execute::TimeSeries;
-use crate::run::plan;
+use crate::run::step::ExplanationStep;
 
-/// A doubt, and the ends of the interval to which it widens the value.
-type Widening = (Doubt, [f64; 2]);
+/// The value of a metric, and the interval to which each doubt widens it.
+struct Estimate {
+    value: Option<MetricValue>,
+    doubts: [Option<(Doubt, [f64; 2])>; 2],
+}
+
+impl Estimate {
+    fn new(metrics: &Metrics, expr: &MetricExpr, truncation: Option<Doubt>) -> Estimate {
+        let value = metrics.evaluate(expr);
+        let if_continued = |value: MetricValue| match (expr.statistic, value) {
+            (Some(Statistic::Mean | Statistic::Percentile(_)), _)
+            | (None, MetricValue::Ratio(..)) => [0.0, f64::MAX],
+            (None, _) if metrics.is_level(&expr.metric) => [0.0, f64::MAX],
+            (Some(Statistic::Min), _) => [0.0, value.to_f64()],
+            (Some(Statistic::Max) | None, _) => [value.to_f64(), f64::MAX],
+        };
+        let truncated = truncation.zip(value.map(if_continued));
+        let unfinished =
+            metrics.unfinished_range(expr).map(|(count, ends)| (Doubt::Unfinished(count), ends));
+        Estimate { value, doubts: [truncated, unfinished] }
+    }
+}
+
+impl Run {
+    /// Returns the lowest and the highest value that a metric of the whole run can have, or `None` if there is no doubt.
+    pub(crate) fn metric_range(&self, scenario: &Scenario, expr: &MetricExpr) -> Option<[f64; 2]> {
+        let truncation = Truncation::detect(scenario, self.stop_reason).map(|_| Doubt::Truncated);
+        let ranges = Estimate::new(&self.metrics, expr, truncation).doubts.into_iter().flatten();
+        ranges.map(|it| it.1).reduce(|a, b| [a[0].min(b[0]), a[1].max(b[1])])
+    }
+}
+
+/// Returns whether a comparison holds for the values in an interval, or `None` if that depends on the value.
+pub(crate) fn decide(comparison: Comparison, [low, high]: [f64; 2], limit: f64) -> Option<bool> {
+    let holds = comparison.holds(&low, &limit);
+    (holds == comparison.holds(&high, &limit) && !(low < limit && limit < high)).then_some(holds)
+}
 
 /// An assertion that compares a metric with a limit.
-pub(in crate::run) struct Bound<'a> {
-    pub(in crate::run) assertion: &'a Assertion,
-    pub(in crate::run) expr: &'a MetricExpr,
-    pub(in crate::run) comparison: Comparison,
-    pub(in crate::run) limit: Threshold,
+pub(super) struct Bound<'a> {
+    pub(super) assertion: &'a Assertion,
+    pub(super) expr: &'a MetricExpr,
+    pub(super) comparison: Comparison,
+    pub(super) limit: Threshold,
 }
 
 impl Bound<'_> {
@@ -48,55 +84,43 @@ impl Bound<'_> {
             return not_checked("the window starts after `stop.at`");
         }
         // Cutting the run short does not affect a window that has already ended.
-        let is_truncated = Truncation::detect(scenario, outcome.stop_reason).is_some()
-            && until.is_none_or(|at| at > outcome.end_time);
-        // After a workload has ended, the end of the run is a deadline.
-        let is_under_load = until.is_none()
-            && outcome.in_flight > 0
-            && metrics.counts_unfinished(&self.expr.metric)
-            && ends_under_load(scenario);
-        let mut result = self.compare(&metrics, |value| {
-            let truncated =
-                is_truncated.then(|| (Doubt::Truncated, self.range_if_continued(&metrics, value)));
-            // Such a metric is the share of deliveries that have happened.
-            let under_load = is_under_load.then(|| (Doubt::UnderLoad, [value.to_f64(), 1.0]));
-            [truncated, self.unfinished(&metrics), under_load]
-        });
+        let truncation = match (Truncation::detect(scenario, outcome.stop_reason), until) {
+            (_, Some(at)) if at <= outcome.end_time => None,
+            (_, Some(_)) if outcome.stop_reason == StopReason::Time => Some(Doubt::WindowAfterStop),
+            (truncation, _) => truncation.map(|_| Doubt::Truncated),
+        };
+        let mut result = self.compare(&metrics, Estimate::new(&metrics, self.expr, truncation));
         if result.is_violation() {
             self.locate_violation(&mut result, &metrics, outcome);
         }
         result
     }
 
-    /// Checks the bound in a run that let its operations finish. Returns `None` if it is still undecided.
-    pub(in crate::run) fn check_drained(&self, metrics: &Metrics) -> Option<AssertionResult> {
-        let mut result = self.compare(metrics, |_| [self.unfinished(metrics)]);
-        if result.is_violation() {
-            result.explanation.extend(breakdown::break_down_shortfall(metrics, &self.expr.metric));
-        }
-        matches!(result.status, AssertionStatus::Held | AssertionStatus::Violated).then_some(result)
-    }
-
     /// Compares the metric with the limit. If a doubt leaves the comparison undecided, the result names the first one.
-    fn compare<const N: usize>(
-        &self,
-        metrics: &Metrics,
-        doubts: impl FnOnce(MetricValue) -> [Option<Widening>; N],
-    ) -> AssertionResult {
+    fn compare(&self, metrics: &Metrics, Estimate { value, doubts }: Estimate) -> AssertionResult {
         let mut result = empty_result(self.assertion, &self.expr.metric);
-        let Some(value) = metrics.evaluate(self.expr) else {
-            result.detail = metrics::missing_value_reason(&self.expr.metric).to_owned();
+        let failed = metrics.totals(&self.expr.metric).map_or(0, |it| it.failed);
+        let mut doubts = doubts.into_iter().flatten();
+        let Some(value) = value else {
+            result.doubt = doubts.next().map(|it| it.0);
+            (result.status, result.detail) = match result.doubt {
+                Some(doubt) => (AssertionStatus::Pending, format!("no value, because {doubt}")),
+                None if failed > 0 => (
+                    result.status,
+                    format!(
+                        "nothing to measure: {} failed, and none succeeded",
+                        pluralize(failed, "operation")
+                    ),
+                ),
+                None => {
+                    (result.status, metrics::missing_value_reason(&self.expr.metric).to_owned())
+                }
+            };
             return result;
         };
-        let (holds, [number, limit], [measured, bound]) =
-            compare(value, self.comparison, self.limit);
-        let is_undecided = |(_, ends): &Widening| {
-            ends.iter().any(|end| {
-                self.comparison.holds(end, &limit) != holds
-                    || number.min(*end) < limit && limit < number.max(*end)
-            })
-        };
-        result.doubt = doubts(value).into_iter().flatten().find(is_undecided).map(|it| it.0);
+        let (holds, [_, limit], [measured, bound]) = compare(value, self.comparison, self.limit);
+        result.doubt =
+            doubts.find(|it| decide(self.comparison, it.1, limit).is_none()).map(|it| it.0);
         let operator = self.comparison.symbol();
         let relation =
             format!("{measured} {}{operator} {bound}", if holds { "" } else { "is not " });
@@ -105,44 +129,16 @@ impl Bound<'_> {
                 AssertionStatus::Pending,
                 format!("{measured} so far, expected {operator} {bound}"),
             ),
-            Some(Doubt::Unfinished(count)) => {
-                let operations = pluralize(count, "unfinished operation");
-                (
-                    AssertionStatus::Pending,
-                    format!("{relation} so far, but {operations} could change that"),
-                )
-            }
-            Some(Doubt::UnderLoad) => (
-                AssertionStatus::Pending,
-                format!("{relation} so far, but the run ended under load"),
-            ),
+            Some(doubt) => (AssertionStatus::Pending, format!("{relation} so far, but {doubt}")),
             None if !holds => (AssertionStatus::Violated, relation),
+            None if failed == 0 => (AssertionStatus::Held, relation),
             // A bound on a duration holds only for the operations that succeeded.
-            None => match metrics.failed_operations(&self.expr.metric) {
-                0 => (AssertionStatus::Held, relation),
-                count => (
-                    AssertionStatus::Held,
-                    format!("{relation}, not counting {}", pluralize(count, "failed operation")),
-                ),
-            },
+            None => (
+                AssertionStatus::Held,
+                format!("{relation}, not counting {}", pluralize(failed, "failed operation")),
+            ),
         };
         result
-    }
-
-    fn unfinished(&self, metrics: &Metrics) -> Option<Widening> {
-        let (count, ends) = metrics.pending_range(self.expr)?;
-        Some((Doubt::Unfinished(count), ends.map(MetricValue::to_f64)))
-    }
-
-    /// Returns the values that the metric could reach if the run continued.
-    fn range_if_continued(&self, metrics: &Metrics, value: MetricValue) -> [f64; 2] {
-        match (self.expr.statistic, value) {
-            (Some(Statistic::Mean | Statistic::Percentile(_)), _)
-            | (None, MetricValue::Ratio(..)) => [f64::MIN, f64::MAX],
-            (None, _) if metrics.is_level(&self.expr.metric) => [0.0, f64::MAX],
-            (Some(Statistic::Min), _) => [0.0, value.to_f64()],
-            (Some(Statistic::Max) | None, _) => [value.to_f64(), f64::MAX],
-        }
     }
 
     /// Adds the events and the counts from which an explanation of the violation starts.
@@ -164,6 +160,14 @@ impl Bound<'_> {
                 }
                 _ => metrics.slowest_sample(metric),
             };
+            if let Some((since, end)) = result.slowest.take_if(|it| it.1.event > outcome.events) {
+                result.explanation.push(ExplanationStep::note(format!(
+                    "the longest sample lasted from {} to {}, which is after `stop.at`; raise it to see the events",
+                    format_instant(since),
+                    format_instant(end.at)
+                )));
+                result.outlasts_run = true;
+            }
             result.peak = metrics.gauge_peak(metric);
             if let Some((_, highest)) = result.peak {
                 let prefix = if self.expr.statistic == Some(Statistic::Max) { "" } else { "peak " };
@@ -171,22 +175,6 @@ impl Bound<'_> {
             }
         }
     }
-}
-
-/// Returns whether the workload still issues requests at `stop.at`.
-fn ends_under_load(scenario: &Scenario) -> bool {
-    plan::scheduled_jobs(scenario).any(|it| {
-        it.job.repeat.as_ref().is_some_and(|repeat| {
-            let end = match repeat.interarrival {
-                Interarrival::Period(period) => {
-                    it.job.at.saturating_add(period.saturating_mul(repeat.count))
-                }
-                _ if repeat.count == u64::MAX => repeat.until,
-                _ => it.job.at,
-            };
-            it.job.at < scenario.stop.at && scenario.stop.at <= end.min(repeat.until)
-        })
-    })
 }
 
 /// If a mark occurred too often, makes its last occurrence in the window the violating event.
@@ -205,7 +193,7 @@ fn attribute_to_mark(
     if mark.count > 0 && (count > limit || comparison == Comparison::Less) {
         let (moment, node) = mark.last;
         let message =
-            format!("node {} emitted the mark `{name}` at {}", node.0, format_instant(moment.at));
+            format!("{} emitted the mark `{name}` at {}", node.named(), format_instant(moment.at));
         result.violation = Some(Violation::new(moment, &[node], message));
         result.detected_at = Some(moment);
     }

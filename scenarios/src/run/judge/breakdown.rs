@@ -57,8 +57,8 @@ fn by_node_pair(metrics: &Metrics, metric: &str) -> Option<ExplanationStep> {
         .sort_by_key(|(_, targets)| Reverse(targets.iter().map(|(_, count)| count).sum::<u64>()));
     let parts = by_actor.iter().take(NODES_MAX).map(|(actor, targets)| {
         let targets =
-            targets.iter().map(|(target, count)| format!("{count} for node {}", target.0));
-        format!("by node {}: {}", actor.0, targets.collect::<Vec<_>>().join(", "))
+            targets.iter().map(|(target, count)| format!("{count} for {}", target.named()));
+        format!("by {}: {}", actor.named(), targets.collect::<Vec<_>>().join(", "))
     });
     let mut parts: Vec<String> = parts.collect();
     if by_actor.len() > NODES_MAX {

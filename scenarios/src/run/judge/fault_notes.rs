@@ -1,5 +1,6 @@
 //! Warnings about the faults of a run: faults that never fired, and faults outside the protocol's fault model.
 
+use crate::run::policy::Policy;
 use engine::sim::{FaultDuration, SimOutcome};
 use kernel::protocol_spec::{FaultFamily, FaultModel};
 use kernel::time::format_instant;
@@ -99,7 +100,7 @@ fn why_outside_model(
         "the crash-recovery model assumes that stable storage survives a crash";
     let protocol = &scenario.protocol;
     // A program does not declare its fault model.
-    if protocol.hosting.program.is_some() {
+    if !Policy::of(scenario).has_state_machines {
         return None;
     }
     let (model, counters) = (protocol.entry.info.fault_model, &outcome.counters);

@@ -18,7 +18,8 @@ use super::plan::{self, FaultReport};
 use crate::format::{FaultTolerance, Scenario};
 use crate::metrics::Metrics;
 pub(super) use assertions::verdict;
-pub(super) use bound::{Bound, nanos};
+pub(crate) use bound::decide;
+pub(super) use bound::nanos;
 pub(super) use fault_notes::describe_faults;
 pub use result::{AssertionResult, AssertionStatus, Doubt, Verdict};
 
@@ -54,6 +55,8 @@ pub struct Run {
     pub marks: BTreeMap<&'static str, MarkCount>,
     /// The crashed nodes and the moment of each crash.
     pub crashed: BTreeMap<NodeId, Moment>,
+    /// The longest wait of a closed-loop client, if it was long enough to distort the metrics.
+    pub blocked_client: Option<engine::sim::BlockedClient>,
     /// The estimated memory used by all node states and the overlay graph, in bytes.
     pub state_bytes: u64,
     /// A 64-bit hash of all events.
@@ -87,11 +90,12 @@ impl Run {
 /// Evaluates the assertions of a scenario. A run in which the protocol panicked has no results.
 pub(super) fn judge(scenario: &Scenario, execution: Execution) -> Run {
     let Execution { outcome, time_series, panicked, .. } = execution;
-    let mut assertions = match panicked {
+    let _names = scenario.names.enter();
+    let assertions = match panicked {
         Some(_) => Vec::new(),
         None => assertions::evaluate(scenario, &outcome, &time_series),
     };
-    substitute_names(scenario, &mut assertions);
+
     let tolerance = scenario.fault_assumptions().tolerance;
     let faulty_nodes = tolerance.map(|_| plan::faulty_nodes(scenario, &outcome));
     let faulty_nodes = faulty_nodes.unwrap_or_default();
@@ -110,24 +114,12 @@ pub(super) fn judge(scenario: &Scenario, execution: Execution) -> Run {
         time_series,
         marks: outcome.marks,
         crashed: outcome.crashed_nodes,
+        blocked_client: outcome.blocked_client,
         state_bytes: outcome.state_bytes,
         fingerprint: outcome.fingerprint,
         trace: outcome.trace,
         panicked,
         divergence: None,
-    }
-}
-
-/// Replaces node IDs with their names in the results.
-fn substitute_names(scenario: &Scenario, assertions: &mut [AssertionResult]) {
-    if scenario.names.sets().next().is_none() {
-        return;
-    }
-    for result in assertions {
-        let message = result.violation.as_mut().map(|it| &mut it.message);
-        for text in message.into_iter().chain([&mut result.detail]) {
-            *text = scenario.names.substitute(text);
-        }
     }
 }
 

@@ -2,7 +2,9 @@
 
 use engine::sim::StopReason;
 use kernel::property::{Moment, Violation};
-use kernel::time::SimTime;
+use kernel::summary::pluralize;
+use kernel::time::{SimDuration, SimTime};
+use std::fmt;
 
 use crate::format::{Assertion, AssertionClass, Scenario, SourceSpan, StopWhen};
 use crate::run::execute::Causes;
@@ -63,15 +65,38 @@ impl AssertionStatus {
     }
 }
 
-/// A reason why the true value of a metric may differ from the measured one.
+/// A reason why the true result of an assertion may differ from the observed one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Doubt {
     /// The run ended while the system was still active.
     Truncated,
+    /// The time window ends after `stop.at`.
+    WindowAfterStop,
     /// This number of operations had not finished.
     Unfinished(u64),
-    /// The workload lasted until the end of the run, so its last requests had no time.
-    UnderLoad,
+    /// The clocks of the nodes may differ by this much, or by any amount.
+    Clocks(Option<SimDuration>),
+    /// A process was stopped while the others were still running.
+    Interrupted,
+}
+
+impl fmt::Display for Doubt {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Doubt::Truncated => f.write_str("the run ended too early"),
+            Doubt::Unfinished(count) => {
+                write!(f, "{} did not finish", pluralize(*count, "operation"))
+            }
+            Doubt::WindowAfterStop => f.write_str("the window ends after `stop.at`"),
+            Doubt::Clocks(Some(it)) => {
+                write!(f, "the nodes' clocks may differ by {}", it.rounded())
+            }
+            Doubt::Clocks(None) => f.write_str("the nodes' clocks are not synchronized"),
+            Doubt::Interrupted => {
+                f.write_str("a node may have been stopped before the system was idle")
+            }
+        }
+    }
 }
 
 /// The result of evaluating one assertion.
@@ -104,10 +129,12 @@ pub struct AssertionResult {
     /// The start and end of the slowest sample, if a duration exceeded its bound. For `virtual_time`, this is the whole
     /// run.
     pub slowest: Option<(SimTime, Moment)>,
+    /// Whether the slowest sample ended after the run, so that no event of the run shows it.
+    pub outlasts_run: bool,
     /// Set if a gauge exceeded its bound. Holds the time at which the gauge last rose above zero, and the moment of its
     /// peak.
     pub peak: Option<(SimTime, Moment)>,
-    /// The reason why a bound on a metric is undecided.
+    /// The reason why the assertion is undecided, unless a checker gave it.
     pub doubt: Option<Doubt>,
     /// The faults that the violation needs, if they were established.
     pub causes: Option<Causes>,
@@ -163,6 +190,7 @@ pub(super) fn empty_result(assertion: &Assertion, subject: &str) -> AssertionRes
         violation: None,
         detected_at: None,
         slowest: None,
+        outlasts_run: false,
         peak: None,
         causes: None,
         doubt: None,

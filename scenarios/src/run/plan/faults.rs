@@ -270,7 +270,9 @@ impl<'a> FaultPlanner<'a> {
         };
         let stop = self.scenario.stop.at;
         let last = fault.repeat_until.filter(|last| *last <= stop);
-        let is_due = |at: SimDuration| at <= stop && last.is_none_or(|last| at < last);
+        let horizon = self.scenario.horizon();
+        let is_due =
+            |at: SimDuration| at <= horizon && fault.repeat_until.is_none_or(|last| at < last);
         let mut at = *first;
         while is_due(at) {
             let next = at.saturating_add(interval);
@@ -300,7 +302,7 @@ impl<'a> FaultPlanner<'a> {
         };
         let (session_length, downtime) = (sampler(session_length), sampler(downtime));
         let stop = self.scenario.stop.at;
-        let end = until.unwrap_or(stop).min(stop);
+        let end = until.unwrap_or(SimDuration::MAX).min(self.scenario.horizon());
         let draws = |cycle: u64| self.draws(Purpose::Fault, u64::from(node.0) | cycle << 32);
         // Enforce a minimum of 1 ns. Otherwise a distribution that always yields zero would loop forever.
         let nonzero = |length: SimDuration| length.max(SimDuration::from_nanos(1));
@@ -474,7 +476,7 @@ impl FaultWording {
                 action = delay.into_iter().chain(loss).collect::<Vec<_>>().join(" and ");
                 match to {
                     NodeSet::All => {}
-                    NodeSet::One(node) => action += &format!(" toward node {node}"),
+                    NodeSet::One(node) => action += &format!(" toward {}", NodeId(*node).named()),
                     nodes => action += &format!(" toward {}", nodes.to_ron().to_line()),
                 }
                 repair = Some("the network returned to normal");
@@ -549,7 +551,9 @@ pub(super) fn describe(fault: &FaultSpec) -> String {
     if let FaultKind::Crash { loses: LostReceivers(Some(receivers)), .. } = &fault.kind {
         text.push_str(&match receivers {
             NodeSet::All => ", losing all of its undelivered messages".to_owned(),
-            NodeSet::One(node) => format!(", losing its undelivered messages to node {node}"),
+            NodeSet::One(node) => {
+                format!(", losing its undelivered messages to {}", NodeId(*node).named())
+            }
             nodes => format!(", losing its undelivered messages to {}", nodes.to_ron().to_line()),
         });
     }

@@ -4,6 +4,7 @@ mod faults;
 mod identity;
 mod network;
 mod partitions;
+mod payloads;
 
 use std::collections::BTreeSet;
 
@@ -37,6 +38,8 @@ pub struct FaultReport {
     pub description: String,
     /// The number of times the fault fired.
     pub fired: u64,
+    /// Whether the fault fired only while operations were finishing after `stop.at`.
+    pub fired_after_stop: bool,
     /// The first effect of the fault.
     pub first: Option<Moment>,
     /// The number of the fault in traces.
@@ -58,7 +61,7 @@ impl FaultReport {
     /// Returns whether the fault was expected to fire but never did, so that the run does not test it.
     #[must_use]
     pub const fn is_vacuous(&self) -> bool {
-        self.fired == 0 && !self.is_optional
+        self.fired == 0 && !self.fired_after_stop && !self.is_optional
     }
 }
 
@@ -81,7 +84,7 @@ pub(super) fn setup(scenario: &Scenario, faults: Vec<sim::Fault>, latency: Laten
             stop_when_quiescent: stop.when == StopWhen::Quiescent,
             max_events: stop.events,
             max_memory: stop.memory,
-            drain_from: None,
+            horizon: scenario.horizon(),
         },
         expiries: match &scenario.timing {
             Timing::Scripted { timers } => Some(expiries(timers)),
@@ -102,6 +105,13 @@ fn expiries(timers: &[ScriptedTimer]) -> ScriptedTimers {
 pub(super) fn scheduled_jobs(scenario: &Scenario) -> impl Iterator<Item = ScheduledJob> {
     let keys = job_streams(scenario).map(|stream| stream.map_or(0, identity::Stream::key));
     scenario.workload.iter().zip(keys).map(|(job, key)| scheduled_job(scenario, job, key))
+}
+
+/// Like [`scheduled_jobs`], with unique payloads.
+pub(super) fn workload(scenario: &Scenario) -> Vec<ScheduledJob> {
+    let mut jobs: Vec<_> = scheduled_jobs(scenario).collect();
+    payloads::make_unique(scenario, &mut jobs);
+    jobs
 }
 
 fn scheduled_job(scenario: &Scenario, job: &WorkloadEntry, key: u64) -> ScheduledJob {
@@ -126,6 +136,7 @@ fn scheduled_job(scenario: &Scenario, job: &WorkloadEntry, key: u64) -> Schedule
     ScheduledJob {
         numbered: job.is_numbered,
         repetition: job.repetition,
+        payload: None,
         job: sim::Job { at, repeat, nodes, request: job.operation, nth_request },
     }
 }
@@ -188,12 +199,12 @@ fn all_faults(scenario: &Scenario) -> Vec<Option<FaultReport>> {
 
 /// Returns the description of a fault, with the names of its nodes. Those of `scenario.faults` are costly, so reports start without them.
 pub(super) fn describe_fault(scenario: &Scenario, report: &FaultReport) -> String {
-    let index = report.number as usize;
+    let (index, _names) = (report.number as usize, scenario.names.enter());
     let listed = scenario
         .faults
         .get(index)
         .map(|it| faults::describe(it) + &faults::describe_selection(scenario, index));
-    scenario.names.substitute(listed.as_ref().unwrap_or(&report.description))
+    listed.unwrap_or_else(|| report.description.clone())
 }
 
 /// Returns the name of each fault in a trace, indexed by fault number: `faults[0]: crash after 2 sends`.
@@ -219,7 +230,12 @@ pub(crate) fn stable_fault_names(scenario: &Scenario) -> Vec<FaultName> {
 pub(super) fn fault_reports(scenario: &Scenario, counts: &[sim::FaultCount]) -> Vec<FaultReport> {
     let with_count = |(fault, count): (Option<FaultReport>, &sim::FaultCount)| {
         let fired = count.fired;
-        fault.map(|fault| FaultReport { fired, first: count.first, ..fault })
+        fault.map(|fault| FaultReport {
+            fired,
+            first: count.first,
+            fired_after_stop: count.fired_after_stop,
+            ..fault
+        })
     };
     let mut all: Vec<Option<FaultReport>> =
         all_faults(scenario).into_iter().zip(counts).map(with_count).collect();

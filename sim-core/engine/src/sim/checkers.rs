@@ -23,6 +23,8 @@ pub(super) struct Checkers<P: Port> {
     entries: Vec<CheckerEntry<P>>,
     /// Index of the first entry that collects metrics instead of checking a property.
     first_metric_index: usize,
+    /// Index of the first entry that still observes the run.
+    first_active_index: usize,
     /// Whether verdicts include [`PropertyVerdict::recovery_time`].
     pub(super) measures_recovery: bool,
     /// Copies of the property checkers, saved by an exploration.
@@ -62,6 +64,7 @@ impl<P: Port> Checkers<P> {
         Checkers {
             entries: Vec::new(),
             first_metric_index: usize::MAX,
+            first_active_index: 0,
             measures_recovery: true,
             saved: Vec::new(),
         }
@@ -113,12 +116,14 @@ impl<P: Port> Checkers<P> {
         Checkers {
             entries,
             first_metric_index: self.first_metric_index,
+            first_active_index: self.first_active_index,
             measures_recovery: self.measures_recovery,
             saved: Vec::new(),
         }
     }
 
     pub(super) fn reset(&mut self) {
+        self.first_active_index = 0;
         for entry in &mut self.entries {
             match &mut entry.check {
                 Check::Property { property, initial } => *property = initial.fork(),
@@ -128,8 +133,19 @@ impl<P: Port> Checkers<P> {
         }
     }
 
+    pub(super) fn stop_checking(&mut self) {
+        self.first_active_index = self.first_metric_index.min(self.entries.len());
+    }
+
+    pub(super) fn notify_metrics(&mut self, moment: Moment, observation: &Observation<'_, P>) {
+        let active = self.first_active_index;
+        self.stop_checking();
+        self.observe(moment, observation);
+        self.first_active_index = active;
+    }
+
     pub(super) fn observe(&mut self, moment: Moment, observation: &Observation<'_, P>) {
-        for entry in &mut self.entries {
+        for entry in &mut self.entries[self.first_active_index..] {
             if let (Check::Property { property, .. }, None) = (&mut entry.check, &entry.violation)
                 && let Err(violation) = property.observe(moment, observation)
             {
@@ -140,7 +156,7 @@ impl<P: Port> Checkers<P> {
 
     /// Returns whether any invariant that matches `filter` has not been violated yet.
     pub(super) fn has_unviolated_invariant(&self, filter: fn(&Invariant) -> bool) -> bool {
-        self.entries.iter().any(|entry| match &entry.check {
+        self.entries[self.first_active_index..].iter().any(|entry| match &entry.check {
             Check::Invariant { invariant, .. } => entry.violation.is_none() && filter(invariant),
             Check::Property { .. } => false,
         })

@@ -26,6 +26,20 @@ pub(super) struct ClosedLoops {
     received: BTreeMap<NodeId, u64>,
     /// The job and the time of each request without a response, by node, ID and order of arrival.
     outstanding: BTreeMap<(NodeId, u64, u64), (u32, SimTime)>,
+    /// The number and the total nanoseconds of the waits for a response that have ended, by their binary logarithm.
+    waits: BTreeMap<u32, (u64, u64)>,
+    longest_wait: Option<BlockedClient>,
+}
+
+/// A period in which a closed-loop client issued no requests, because it waited for a response.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct BlockedClient {
+    /// The length of the period.
+    pub duration: SimDuration,
+    /// The time of the request.
+    pub since: SimTime,
+    /// The client's node.
+    pub node: NodeId,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -46,6 +60,49 @@ impl ClosedLoops {
         let count = self.received.entry(node).or_default();
         self.outstanding.insert((node, *count, *count), (job, now));
         *count += 1;
+    }
+
+    /// Records the end of a request, if a closed-loop client has waited for it.
+    fn end_wait(&mut self, node: NodeId, (job, since): (u32, SimTime), now: SimTime) {
+        if self.groups.contains_key(&(node, job)) {
+            let duration = now.since(since);
+            let (count, total) = self.waits.entry(duration.as_nanos().max(1).ilog2()).or_default();
+            (*count, *total) = (*count + 1, total.saturating_add(duration.as_nanos()));
+            self.longest_wait =
+                self.longest_wait.max(Some(BlockedClient { duration, since, node }));
+        }
+    }
+
+    /// Ends the waits of the clients of the selected nodes.
+    fn end_waits(&mut self, now: SimTime, is_selected: impl Fn(NodeId) -> bool) {
+        for (key, request) in std::mem::take(&mut self.outstanding) {
+            match is_selected(key.0) {
+                true => self.end_wait(key.0, request, now),
+                false => _ = self.outstanding.insert(key, request),
+            }
+        }
+    }
+
+    /// Returns the longest wait, if unusually long waits took a tenth of the time of one client or of all together.
+    pub(super) fn blocked_client(
+        &self,
+        now: SimTime,
+        is_up: impl Fn(NodeId) -> bool,
+    ) -> Option<BlockedClient> {
+        let (mut all, mut seen) = (self.clone(), 0);
+        all.end_waits(now, is_up);
+        let (longest, count) = (all.longest_wait?, self.waits.values().map(|it| it.0).sum::<u64>());
+        let median = self.waits.iter().find(|(_, it)| {
+            seen += it.0;
+            2 * seen >= count
+        });
+        // A wait is unusual from about 16 times the median, or if no request has ever ended.
+        let unusual = all.waits.range(median.map_or(0, |(bits, _)| bits + 4)..);
+        let blocked = unusual.fold(0_u64, |sum, (_, it)| sum.saturating_add(it.1));
+        let clients: u64 = self.groups.values().map(|it| u64::from(it.total)).sum();
+        (blocked > 0
+            && longest.duration.as_nanos().max(blocked / clients.max(1)) > now.as_nanos() / 10)
+            .then_some(longest)
     }
 
     /// Ends a think time. Returns the number of earlier requests of the job, or `None` if the job is an open loop.
@@ -97,8 +154,12 @@ impl AnyEngine<'_> {
                 if let Some((job, issued)) =
                     self.cluster.correlate(observation).and_then(|it| loops.correlate(node, it))
                 {
+                    loops.end_wait(node, (job, issued), self.scheduler.now());
                     self.think(node, job, Some(issued));
                 }
+            }
+            ErasedObservation::Crashed(node) => {
+                loops.end_waits(self.scheduler.now(), |it| it == node)
             }
             ErasedObservation::Recovered(node) => {
                 loops.received.remove(&node);

@@ -153,6 +153,8 @@ pub enum ErasedObservation {
     Omitted(NodeId),
     Disrupted(SimTime),
     Healed,
+    WindowStart(SimTime),
+    RestartScheduled(NodeId),
 }
 
 /// A value of unknown type that can be displayed and encoded.
@@ -292,6 +294,9 @@ pub trait Cluster {
 
     /// Returns the final verdicts. Each checker receives `end` with [`RunEnd::within`] set to its own time bound.
     fn finish(&mut self, end: &RunEnd) -> Vec<PropertyVerdict>;
+
+    /// Stops checking properties and invariants. The metrics are still observed.
+    fn stop_checking(&mut self);
 
     /// Returns the metrics as if the run ended now.
     fn measure(&self, end: &RunEnd) -> Vec<Measurement>;

@@ -37,6 +37,11 @@ impl AnyEngine<'_> {
         }
     }
 
+    /// Returns the events so far of a trace that is recorded in memory.
+    pub fn recorded_events(&mut self) -> &[crate::trace::TraceEvent] {
+        self.event_log.recorder().map_or(&[], |it| it.events())
+    }
+
     /// Returns a multi-line, human-readable dump of a node's program and disk. An empty disk is omitted.
     #[must_use]
     pub fn format_state(&self, node: NodeId) -> String {
@@ -130,6 +135,7 @@ impl AnyEngine<'_> {
             gauges: self.read_gauges(end.at),
             last_repair: self.faults.last_repair(),
             crashed_nodes: self.processes.crashed_nodes(),
+            blocked_client: self.closed_loops.blocked_client(end.at, |it| self.processes.is_up(it)),
             state_bytes: self.state_bytes,
             trace: self.event_log.end_recording(),
         }

@@ -88,6 +88,7 @@ mod timers;
 mod typed_cluster;
 mod workload;
 
+pub use closed_loop::BlockedClient;
 pub use engine::{AnyEngine, Engine};
 pub use expiries::ScriptedTimers;
 pub use explore::{

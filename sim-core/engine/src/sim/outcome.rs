@@ -26,6 +26,23 @@ pub enum StopReason {
     Panicked,
 }
 
+impl StopReason {
+    /// Returns whether the run ended at an arbitrary point, so that its metrics are partial.
+    #[must_use]
+    pub const fn is_cut_short(self) -> bool {
+        !matches!(self, StopReason::Quiescent | StopReason::Time)
+    }
+}
+
+impl std::str::FromStr for StopReason {
+    type Err = serde::de::value::Error;
+
+    /// Reads the serialized form, as in a table of runs.
+    fn from_str(name: &str) -> Result<StopReason, Self::Err> {
+        StopReason::deserialize(serde::de::value::StrDeserializer::new(name))
+    }
+}
+
 /// Counters of a run. A multicast counts as one message per receiver other than the sender.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Counters {
@@ -241,6 +258,8 @@ pub struct FaultCount {
     pub has_begun: bool,
     /// Number of times that the fault had an effect.
     pub fired: u64,
+    /// Whether the fault first fired while the run continued after its stop time.
+    pub fired_after_stop: bool,
     /// The first event in which the fault had an effect.
     pub first: Option<Moment>,
 }
@@ -372,6 +391,8 @@ pub struct SimOutcome {
     pub last_repair: Option<FaultRepair>,
     /// Nodes that crashed and did not recover, each with its crash event.
     pub crashed_nodes: BTreeMap<NodeId, Moment>,
+    /// The longest wait of a closed-loop client, if it was long enough to distort the metrics.
+    pub blocked_client: Option<super::BlockedClient>,
     /// The last measured size of all node states and the overlay, in bytes.
     pub state_bytes: u64,
     /// The trace, if one was recorded.

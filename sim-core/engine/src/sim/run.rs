@@ -1,7 +1,9 @@
 //! The event loop. It processes events until the system is quiescent, a limit is reached or the caller's breakpoint is
 //! hit.
 
+use super::cluster::ErasedObservation;
 use kernel::id::NodeId;
+use kernel::property::Measurement;
 use kernel::time::SimTime;
 
 use super::engine::{AnyEngine, node_id};
@@ -64,6 +66,35 @@ impl AnyEngine<'_> {
         self.outcome(stop_reason, idle_since)
     }
 
+    /// Continues a run that has returned its outcome, with its workload and faults, up to [`Limits::horizon`](super::Limits) and the
+    /// event `max_events`. Only the metrics are still observed. [`AnyEngine::run_until`] advances the run.
+    pub fn continue_after_stop(&mut self, max_events: u64) {
+        self.limits.max_time = self.limits.max_time.max(self.limits.horizon);
+        (self.limits.max_events, self.limits.stop_when_quiescent) = (max_events, true);
+        self.faults.extend_to_horizon();
+        self.cluster.stop_checking();
+        self.run_state = RunState::Running;
+    }
+
+    /// Returns the metrics of a resumed run.
+    #[must_use]
+    pub fn measurements(&self) -> Vec<Measurement> {
+        let now = self.scheduler.now();
+        let is_idle = self.is_quiescent() && !self.faults.outlasts_horizon();
+        self.cluster.measure(&self.run_end_at(now, StopReason::Time, is_idle.then_some(now)))
+    }
+
+    /// Returns the number of times that each fault has fired so far.
+    #[must_use]
+    pub fn fault_counts(&self) -> &[super::FaultCount] {
+        self.event_log.faults()
+    }
+
+    /// Starts a time window of the metrics at `at`, which must be later than the start of every operation so far.
+    pub fn start_window(&mut self, at: SimTime) {
+        self.cluster.observe(self.position(), ErasedObservation::WindowStart(at));
+    }
+
     /// Runs until the event with the given number has been processed. The run can overshoot slightly, because an event
     /// and all effects of its handler are processed atomically. Returns `false` if the run stops first.
     ///
@@ -80,6 +111,11 @@ impl AnyEngine<'_> {
     /// Panics in the same cases as [`AnyEngine::run`].
     pub fn run_until(&mut self, at: SimTime) -> bool {
         let event = u64::MAX;
+        self.run_to_breakpoint(Breakpoint { event, at })
+    }
+
+    /// Like [`AnyEngine::run_to`] and [`AnyEngine::run_until`], whichever pauses first.
+    pub fn run_to_either(&mut self, event: u64, at: SimTime) -> bool {
         self.run_to_breakpoint(Breakpoint { event, at })
     }
 
@@ -267,7 +303,8 @@ impl AnyEngine<'_> {
     #[inline]
     #[must_use]
     pub fn is_quiescent(&self) -> bool {
-        let ignorable_entries = self.timers.tombstones() + self.faults.scheduled_flaps();
+        let ignorable_entries =
+            self.timers.tombstones() + self.faults.scheduled_flaps() + self.faults.late_phases();
         self.scheduler.pending() == ignorable_entries
             && self.processes.pending_inputs() == 0
             && (self.net.held() == 0 || self.faults.scheduled_flaps() == 0)

@@ -67,8 +67,8 @@ pub struct Limits {
     /// and the overlay. It is the same on every machine and differs from the memory that is actually allocated. In
     /// real-time mode, node and checker state is not counted.
     pub max_memory: u64,
-    /// The time from which no fault begins, so that unfinished operations can finish. Nodes still join.
-    pub drain_from: Option<SimDuration>,
+    /// The time until which [`AnyEngine::continue_after_stop`](super::AnyEngine::continue_after_stop) can continue the run, if that is after `max_time`.
+    pub horizon: SimDuration,
 }
 
 impl Default for Limits {
@@ -78,7 +78,7 @@ impl Default for Limits {
             stop_when_quiescent: true,
             max_events: 10_000_000,
             max_memory: 4 << 30,
-            drain_from: None,
+            horizon: SimDuration::ZERO,
         }
     }
 }

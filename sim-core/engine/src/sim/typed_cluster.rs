@@ -454,6 +454,12 @@ impl<P: Node> Cluster for TypedCluster<'_, P> {
             ErasedObservation::Omitted(node) => Observation::Omitted(node),
             ErasedObservation::Disrupted(until) => Observation::Disrupted(until),
             ErasedObservation::Healed => Observation::Healed,
+            ErasedObservation::WindowStart(at) => {
+                return self.checkers.notify_metrics(moment, &Observation::WindowStart(at));
+            }
+            ErasedObservation::RestartScheduled(node) => {
+                return self.checkers.notify_metrics(moment, &Observation::RestartScheduled(node));
+            }
         };
         self.checkers.observe(moment, &observation);
     }
@@ -492,6 +498,10 @@ impl<P: Node> Cluster for TypedCluster<'_, P> {
 
     fn finish(&mut self, end: &RunEnd) -> Vec<PropertyVerdict> {
         self.checkers.finish(end)
+    }
+
+    fn stop_checking(&mut self) {
+        self.checkers.stop_checking();
     }
 
     fn measure(&self, end: &RunEnd) -> Vec<Measurement> {

@@ -178,11 +178,10 @@ impl Workload {
         (n, next)
     }
 
-    /// Returns a number that identifies request `n` to `node`. The number is unique among all requests of a recurring
-    /// job.
+    /// Returns a number that identifies request `n` to `node`. The number is unique among all requests of the job.
     pub(super) fn request_number(&self, job_index: u32, node: NodeId, n: u64) -> u64 {
-        let JobSchedule { repeat, nodes, .. } = &self.jobs[job_index as usize];
-        if repeat.is_none() || nodes.len() == 1 {
+        let JobSchedule { nodes, .. } = &self.jobs[job_index as usize];
+        if nodes.len() == 1 {
             return n;
         }
         // `nodes` is nearly always sorted, so try a binary search first. That search can fail on an unsorted list, so

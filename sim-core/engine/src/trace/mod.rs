@@ -29,7 +29,7 @@ pub use recorder::{EVENTS_PER_CHUNK, Recorder, TraceSink};
 
 /// The version of the simulation model. Within one version, a scenario and a seed produce the same trace on every
 /// platform.
-pub const MODEL_VERSION: u32 = 7;
+pub const MODEL_VERSION: u32 = 8;
 
 /// Formats a fingerprint as four groups of four hexadecimal digits.
 #[must_use]

@@ -66,6 +66,11 @@ enum Destination<'s> {
 }
 
 impl<'s> Recorder<'s> {
+    /// Returns the recorded events that have not been passed to a sink.
+    pub(crate) fn events(&self) -> &[TraceEvent] {
+        &self.events
+    }
+
     /// Creates a recorder that keeps the first `limit` events. Timer and stable storage events are included only if
     /// `include_details` is true.
     #[must_use]

@@ -24,6 +24,8 @@ impl<'a, P: Port> Observation<'a, P> {
             Observation::Omitted(node) => Observation::Omitted(node),
             Observation::Disrupted(until) => Observation::Disrupted(until),
             Observation::Healed => Observation::Healed,
+            Observation::RestartScheduled(node) => Observation::RestartScheduled(node),
+            Observation::WindowStart(at) => Observation::WindowStart(at),
         })
     }
 }

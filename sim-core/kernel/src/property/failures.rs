@@ -30,6 +30,8 @@ struct FailureHistory {
     down_since: Option<Ignored<Moment>>,
     /// Whether the node is currently not a member.
     is_absent: bool,
+    /// Whether the node is down and will restart. Only the observers of metrics learn this.
+    will_restart: bool,
     /// Whether the node has ever crashed.
     has_crashed: bool,
     /// The most recent recovery or join.
@@ -57,12 +59,17 @@ impl FailurePattern {
             Observation::Requested(..)
             | Observation::Indicated(..)
             | Observation::Disrupted(_)
+            | Observation::WindowStart(_)
             | Observation::Healed => {
                 return false;
             }
             Observation::Absent(node) => {
                 self.histories.entry(node).or_default().is_absent = true;
                 return false; // The `Crashed` observation that follows changes the set.
+            }
+            Observation::RestartScheduled(node) => {
+                self.histories.entry(node).or_default().will_restart = true;
+                return false;
             }
             Observation::Crashed(node) => {
                 let history = self.histories.entry(node).or_default();
@@ -72,6 +79,7 @@ impl FailurePattern {
             Observation::Recovered(node) => {
                 let history = self.histories.entry(node).or_default();
                 (history.down_since, history.last_recovery) = (None, Some(moment));
+                history.will_restart = false;
                 match std::mem::take(&mut history.is_absent) {
                     true => history.last_join = Some(moment),
                     false => history.has_crashed = true,
@@ -94,6 +102,15 @@ impl FailurePattern {
 
     fn history(&self, node: NodeId) -> FailureHistory {
         self.histories.get(&node).copied().unwrap_or_default()
+    }
+
+    /// Like [`FailurePattern::is_correct`], but includes a node that is down until a [scheduled](Observation::RestartScheduled) restart.
+    #[must_use]
+    pub fn will_be_correct(&self, node: NodeId) -> bool {
+        self.is_correct(node)
+            || self.history(node).will_restart
+                && !self.is_untrusted(node)
+                && !self.has_omitted(node)
     }
 
     /// Returns whether the node is up, is not excluded, and has never omitted a message or deviated from its algorithm.

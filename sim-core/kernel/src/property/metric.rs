@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::RunEnd;
+use super::{RunEnd, Totals};
 use crate::histogram::Histogram;
 use crate::id::NodeId;
-use crate::time::{Moment, SimDuration, SimTime};
+use crate::time::{SimDuration, SimTime};
 
 /// The definition of a metric that is measured at a port.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -120,7 +120,7 @@ pub enum MetricUnit {
 /// The way a metric is evaluated over a time window, as in `success_ratio after 20s`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Windowing {
-    /// The metric counts only the events within the window.
+    /// The metric counts only the events within the window, or the [`Operations`](super::Operations) that started in it.
     Delta,
     /// The metric takes its value at the end of the window.
     LastValue,
@@ -163,27 +163,10 @@ pub enum MeasuredValue {
         /// The denominator, which is never zero.
         denominator: u64,
     },
-    /// A ratio over the nodes that are currently correct, such as the fraction of expected deliveries that occurred.
-    ///
-    /// When a node crashes, its earlier contributions are removed from both counts. The value for a time window
-    /// therefore cannot be computed from the ratios at the window's start and end. Windows use `cumulative` instead.
-    RatioOverCorrect {
-        /// The numerator.
-        numerator: u64,
-        /// The denominator, which is never zero.
-        denominator: u64,
-        /// The numerator and denominator accumulated over the nodes that were correct at the time of each event.
-        /// Neither ever decreases.
-        cumulative: (u64, u64),
-    },
     /// A histogram of durations.
     Durations(Histogram),
-    /// The ages of the unfinished operations. See [`Measurement::pending`].
-    Pending(Histogram),
-    /// The ages at which operations were abandoned. See [`Measurement::abandoned`].
-    Abandoned(Histogram),
-    /// The number of operations that have no sample because they failed. See [`Measurement::failed`].
-    Failed(u64),
+    /// The totals of [`Operations`](super::Operations), each with the start of its window. They accompany the metric's value.
+    Windows(Vec<(SimTime, Totals)>),
 }
 
 impl Measurement {
@@ -199,33 +182,6 @@ impl Measurement {
     pub fn durations(name: &'static str, durations: &Histogram) -> Measurement {
         let value = MeasuredValue::Durations(durations.clone());
         Measurement { name, value }
-    }
-
-    /// Returns the unfinished operations that could add a sample to the ratio or histogram `name`, given their start times.
-    /// Report it in addition to that measurement. An assertion then passes only if these operations cannot change its result.
-    pub fn pending(
-        name: &'static str,
-        starts: impl IntoIterator<Item = SimTime>,
-        end: &RunEnd,
-    ) -> Option<Measurement> {
-        let mut ages = Histogram::new();
-        for start in starts {
-            ages.add(start.min(end.at), Moment { at: end.at, event: 0 });
-        }
-        (ages.count() > 0).then_some(Measurement { name, value: MeasuredValue::Pending(ages) })
-    }
-
-    /// Like [`Measurement::pending`], for the operations whose client crashed, given their ages at that time.
-    #[must_use]
-    pub fn abandoned(name: &'static str, ages: &Histogram) -> Option<Measurement> {
-        (ages.count() > 0)
-            .then(|| Measurement { name, value: MeasuredValue::Abandoned(ages.clone()) })
-    }
-
-    /// Returns the number of failed operations that the histogram `name` omits, which reports then mention.
-    #[must_use]
-    pub fn failed(name: &'static str, count: u64) -> Option<Measurement> {
-        (count > 0).then_some(Measurement { name, value: MeasuredValue::Failed(count) })
     }
 
     /// Returns a ratio, or `None` if the denominator is zero.

@@ -14,7 +14,7 @@
 //!   which nodes are correct at the end of the run, use [`RunEnd::obligation_status`] and [`ObligationSummary`]
 //!   instead.
 //! * [`CheckResult::held`] reports that a safety property held, and [`Violation::new`] reports a violation.
-//! * [`Stopwatch`] measures the time between two events.
+//! * [`Operations`] measures latencies and ratios.
 //! * [`Ignored`] keeps event numbers and times out of the logical state.
 //! * [`Adapted`] runs a checker on a port other than the one it was written for.
 //!
@@ -85,10 +85,10 @@ mod metric;
 mod most_nodes;
 mod obligations;
 mod observation;
+mod operations;
 mod quiescence;
 mod result;
 mod run_end;
-mod stopwatch;
 
 pub use super::time::Moment;
 pub use adapted::Adapted;
@@ -104,7 +104,7 @@ pub use metric::{MeasuredValue, Measurement, Metric, MetricKind, MetricUnit, Win
 pub use most_nodes::MostNodes;
 pub use obligations::{Exempt, Obligation, ObligationStatus, ObligationSummary, Obligations};
 pub use observation::Observation;
+pub use operations::{Column, Operations, Sample, Totals};
 pub use quiescence::Quiescence;
 pub use result::{CheckResult, Description, Violation, ViolationKind};
 pub use run_end::RunEnd;
-pub use stopwatch::Stopwatch;

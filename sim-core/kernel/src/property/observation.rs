@@ -32,4 +32,9 @@ pub enum Observation<'a, P: Port> {
     Disrupted(SimTime),
     /// A temporary fault that had fired ended, or the global stabilization time was reached.
     Healed,
+    /// The operations that start at or after this time belong to a new time window. Only the observers of metrics receive it,
+    /// before that time. See [`Operations`](super::Operations).
+    WindowStart(SimTime),
+    /// The node that has just crashed will restart, possibly after the end of the run. Only the observers of metrics receive it.
+    RestartScheduled(NodeId),
 }

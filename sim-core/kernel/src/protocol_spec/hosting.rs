@@ -24,12 +24,6 @@ impl Hosting {
     pub const fn external(program: ExternalProgram) -> Hosting {
         Hosting { interposer: None, program: Some(program) }
     }
-
-    /// Returns whether two runs with the same seed are expected to be identical.
-    #[must_use]
-    pub fn is_reproducible(&self) -> bool {
-        self.program.as_ref().is_none_or(|it| it.is_reproducible)
-    }
 }
 
 /// A program that the nodes of a scenario run.

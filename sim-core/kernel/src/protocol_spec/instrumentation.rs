@@ -10,6 +10,8 @@ pub struct Instrumentation {
     pub round_duration: Option<SimDuration>,
     /// A node whose own requests need fewer messages than `ProtocolInfo::messages` states, such as a sequencer.
     pub coordinator: Option<NodeId>,
+    /// The properties that apply only to the first nodes, each with their number, unless an assertion names its own nodes.
+    pub property_scopes: Vec<(&'static str, u32)>,
     /// The labels of the metrics, if the port has labeled metrics.
     pub labels: Option<Box<dyn MetricLabels>>,
     /// The paths of the settings that inject faults. Explanations name them as possible causes.
@@ -38,6 +40,9 @@ pub trait MetricLabels: Send + Sync {
 pub trait LabeledValues {
     /// Returns the length of the period in seconds.
     fn seconds(&self) -> f64;
+
+    /// Returns the number of operations that started in the period, for a success ratio.
+    fn started(&self, metric: &str, label: &str) -> Option<f64>;
 
     /// Returns the value of a count or a ratio, if it was measured.
     fn value(&self, metric: &str, label: &str) -> Option<f64>;

@@ -71,10 +71,6 @@ pub trait ProtocolSpec: Settings + Clone + Debug + Send + Sync + 'static {
     /// Adapts the settings to links that can deliver a message more than once.
     fn expect_duplicates(&mut self) {}
 
-    /// Adapts the settings to a rerun that only lets the operations before `_at` finish. Needed only if the settings
-    /// themselves schedule faults or work.
-    fn drain_from(&mut self, _at: crate::time::SimDuration) {}
-
     /// Builds the layers of `node` above the links. The scenario selects the links.
     fn layers(self, node: NodeId) -> impl Layers<Self>;
 }

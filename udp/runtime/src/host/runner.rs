@@ -63,7 +63,7 @@ pub(super) fn setup(nodes: u32) -> Setup {
         stop_when_quiescent: false,
         max_events: u64::MAX,
         max_memory: MEMORY_MAX,
-        drain_from: None,
+        horizon: SimDuration::ZERO,
     };
     setup
 }

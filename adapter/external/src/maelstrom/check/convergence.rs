@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use kernel::histogram::Histogram;
 use kernel::property::{CheckResult, RunEnd, Violation};
+use kernel::property::{Operations, Sample};
 use kernel::summary::{node_list, pluralize};
 
 use super::history::{Call, History};
@@ -178,10 +178,9 @@ fn check_counter(
     }
 }
 
-/// Returns, for each acknowledged broadcast, the time until the start of the last read that missed it. Also returns the
-/// number of broadcasts that the last read of some node missed, which have no latency.
-pub fn stable_latencies(history: &History) -> (Histogram, u64) {
-    let (mut latencies, mut lost) = (Histogram::new(), 0);
+/// Records, for each acknowledged broadcast, the time until the start of the last read that missed it. A broadcast fails if
+/// the last read of some node missed it.
+pub fn record_stable_latencies(history: &History, table: &mut Operations<()>) {
     let last_reads: BTreeMap<_, _> = reads(history)
         .filter(|it| history.live_nodes.contains(&it.node))
         .map(|it| (it.node, it))
@@ -191,13 +190,12 @@ pub fn stable_latencies(history: &History) -> (Histogram, u64) {
             .values()
             .any(|read| read.invoked.event > update.end().event && !contains(read, message))
         {
-            lost += 1;
+            table.record(update.end().at, update.end(), [Sample::Failed]);
             continue;
         }
         let stale = reads(history).filter(|read| !contains(read, message));
         let last =
             stale.map(|read| read.invoked).chain([update.end()]).max_by_key(|moment| moment.event);
-        latencies.add(update.end().at, last.unwrap_or(update.end()));
+        table.record(update.end().at, last.unwrap_or(update.end()), [Sample::Elapsed]);
     }
-    (latencies, lost)
 }

@@ -70,7 +70,7 @@ impl Call {
 
 impl Display for Call {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} at node {}", self.operation, self.node.0)
+        write!(f, "{} at {}", self.operation, self.node.named())
     }
 }
 

@@ -155,7 +155,7 @@ pub fn convergence(history: &History, end: &RunEnd) -> Result<CheckResult, Viola
             && start <= offset
             && is_due(poll, source, end)
         {
-            return Err(source.violation(format_args!("got offset {offset}, but after the deadline, a poll at node {} found no message from offset {start} on ({summary})", poll.node.0)).with_kind("unseen"));
+            return Err(source.violation(format_args!("got offset {offset}, but after the deadline, a poll at {} found no message from offset {start} on ({summary})", poll.node.named())).with_kind("unseen"));
         }
     }
     Ok(match unseen.len() {

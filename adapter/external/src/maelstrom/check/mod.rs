@@ -14,12 +14,12 @@ use std::hash::{Hash, Hasher};
 
 use base::transactions::Isolation;
 use kernel::canonical::digest;
-use kernel::histogram::Histogram;
 use kernel::port_spec::{MetricSpec, PropertySpec};
 use kernel::property::{
     CheckResult, Measurement, Metric, Moment, Observation, Property, PropertyInfo, PropertyKind,
     RunEnd, Violation, Windowing,
 };
+use kernel::property::{Column, Operations, Sample};
 
 use super::{MaelstromPort, Operation, Outcome, Reply};
 use history::Call;
@@ -166,7 +166,13 @@ pub const METRICS: MetricSpec<MaelstromPort> = MetricSpec {
         )
         .with_windowing(Windowing::WholeRun),
     ],
-    observer: |overlay, _| Box::new(HistoryChecker::new(overlay.nodes(), measure, false)),
+    observer: |overlay, _| {
+        Box::new(HistoryMetrics {
+            history: History::new(overlay.nodes()),
+            calls: Operations::default(),
+            broadcasts: Operations::default(),
+        })
+    },
 };
 
 /// Records the history and applies a check to it.
@@ -271,39 +277,40 @@ fn unique_ids(history: &History, _: &RunEnd) -> Result<CheckResult, Violation> {
     Ok(CheckResult::held(generated.len() as u64, "ID"))
 }
 
-fn measure(history: &History, end: &RunEnd) -> Result<CheckResult, Violation> {
-    let mut latencies = Histogram::new();
-    for call in history.workload().filter(|call| is_served(call)) {
-        latencies.add(call.invoked.at, call.end());
+/// The observer of [`METRICS`]. Its tables only hold the time windows, and are filled from the history.
+#[derive(Clone, Hash)]
+struct HistoryMetrics {
+    history: History,
+    calls: Operations<(), 2>,
+    broadcasts: Operations<()>,
+}
+
+impl Property<MaelstromPort> for HistoryMetrics {
+    fn observe(
+        &mut self,
+        moment: Moment,
+        observation: &Observation<'_, MaelstromPort>,
+    ) -> Result<(), Violation> {
+        self.history.observe(moment, observation);
+        self.calls.observe(moment, observation);
+        self.broadcasts.observe(moment, observation);
+        Ok(())
     }
-    let (stable, lost) = convergence::stable_latencies(history);
-    let mut measurements = vec![
-        Measurement::count(
-            "operations",
-            history.calls.iter().filter(|it| it.operation != Operation::FinalRead).count() as u64,
-        ),
-        Measurement::durations("operation_latency", &latencies),
-        Measurement::durations("stable_latency", &stable),
-    ];
-    measurements.extend(Measurement::ratio(
-        "ok_ratio",
-        latencies.count(),
-        history.workload().count() as u64,
-    ));
-    measurements.extend(Measurement::failed(
-        "operation_latency",
-        history.workload().count() as u64 - latencies.count(),
-    ));
-    measurements.extend(Measurement::failed("stable_latency", lost));
-    let pending = history
-        .calls
-        .iter()
-        .filter(|it| it.completion.is_none() && !it.is_final)
-        .map(|it| it.invoked.at);
-    measurements.extend(
-        ["operation_latency", "ok_ratio"]
-            .into_iter()
-            .filter_map(|name| Measurement::pending(name, pending.clone(), end)),
-    );
-    Ok(CheckResult::Measured(measurements))
+
+    fn finish(&mut self, end: &RunEnd) -> CheckResult {
+        let HistoryMetrics { history, calls, broadcasts } = self;
+        let (mut calls, mut broadcasts) = (calls.clone(), broadcasts.clone());
+        for call in history.workload() {
+            let latency = if is_served(call) { Sample::Elapsed } else { Sample::Failed };
+            calls.record(call.invoked.at, call.end(), [latency, Sample::of(is_served(call))]);
+        }
+        convergence::record_stable_latencies(history, &mut broadcasts);
+        let started = history.calls.iter().filter(|it| it.operation != Operation::FinalRead);
+        let mut measurements = vec![Measurement::count("operations", started.count() as u64)];
+        let open = history.calls.iter().filter(|it| it.completion.is_none() && !it.is_final);
+        let columns = [("operation_latency", Column::Latency), ("ok_ratio", Column::SuccessRatio)];
+        measurements.extend(calls.measure(columns, open.map(|it| it.invoked.at), end));
+        measurements.extend(broadcasts.measure([("stable_latency", Column::Latency)], [], end));
+        CheckResult::Measured(measurements)
+    }
 }

@@ -76,8 +76,8 @@ impl<M: Payload> Property<Port<M>> for FifoDelivery<M> {
             self.deliveries += 1;
             self.exercised |= number > 0;
             let violation = |detail| {
-                let (node, msg, from) = (to.0, summary(&transmission.msg), from.0);
-                let message = format!("node {node} delivered {msg} from node {from} {detail}");
+                let (node, msg, from) = (to.named(), summary(&transmission.msg), from.named());
+                let message = format!("{node} delivered {msg} from {from} {detail}");
                 Violation::new(moment, &[to], message)
             };
             if number < channel.highest_delivered {

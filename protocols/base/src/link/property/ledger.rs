@@ -33,7 +33,7 @@ pub(super) struct Transmission<M> {
 impl<M: fmt::Display> fmt::Display for Transmission<M> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let msg = summary(&self.msg);
-        write!(f, "node {} sent {msg} to node {}", self.from.0, self.to.0)
+        write!(f, "{} sent {msg} to {}", self.from.named(), self.to.named())
     }
 }
 

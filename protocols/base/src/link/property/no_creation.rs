@@ -29,9 +29,10 @@ pub(super) fn no_creation<M: Payload>(
             {
                 cx.count();
                 if !sent.contains(&Transmission::delivered(to, arrival)) {
-                    let (from, node, msg) = (arrival.from.0, to.0, summary(&arrival.msg));
+                    let (from, node, msg) =
+                        (arrival.from.named(), to.named(), summary(&arrival.msg));
                     let message = format!(
-                        "node {node} delivered {msg} from node {from}, which never sent it to node {node}"
+                        "{node} delivered {msg} from {from}, which never sent it to {node}"
                     );
                     return cx.violation(&[to], message);
                 }

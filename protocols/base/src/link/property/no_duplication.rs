@@ -37,10 +37,11 @@ pub(super) fn no_duplication<M: Payload>(overlay: Overlay) -> impl Checker<Port<
                 cx.count();
                 *times += 1;
                 if *times > (*sent).max(1) {
-                    let (from, node, msg) = (arrival.from.0, to.0, summary(&arrival.msg));
+                    let (from, node, msg) =
+                        (arrival.from.named(), to.named(), summary(&arrival.msg));
                     let sent = if *sent <= 1 { "once" } else { "less often" };
                     let message = format!(
-                        "node {node} delivered {msg} from node {from} {times} times, but it was sent {sent}"
+                        "{node} delivered {msg} from {from} {times} times, but it was sent {sent}"
                     );
                     return cx.violation(&[to], message);
                 }

@@ -24,8 +24,8 @@ pub(super) fn abort_validity() -> impl Checker<AtomicCommit> {
                 cx.count();
                 if *decision == TransactionOutcome::Abort && !*may_abort {
                     let message = format!(
-                        "node {} decided to abort, although no node had voted to abort or crashed",
-                        node.0
+                        "{} decided to abort, although no node had voted to abort or crashed",
+                        node.named()
                     );
                     return cx.violation(&[node], message);
                 }
@@ -55,8 +55,9 @@ pub(super) fn commit_validity(nodes: u32) -> impl Checker<AtomicCommit> {
                     && let Some(other) = (0..nodes).map(NodeId).find(objects)
                 {
                     let message = format!(
-                        "node {} decided to commit, but node {} had not voted to commit",
-                        node.0, other.0
+                        "{} decided to commit, but {} had not voted to commit",
+                        node.named(),
+                        other.named()
                     );
                     return cx.violation(&[node, other], message);
                 }

@@ -62,8 +62,9 @@ impl<C: Payload> Log<C> {
         if known != command {
             let (new_command, known_command) = (summary(command), summary(known));
             let description = format!(
-                "node {} committed {new_command} at index {index}, where node {} committed {known_command}",
-                node.0, other.0
+                "{} committed {new_command} at index {index}, where {} committed {known_command}",
+                node.named(),
+                other.named()
             );
             return cx.conflict(at.0, &[node, *other], description);
         }
@@ -96,8 +97,9 @@ impl<C: Payload> Log<C> {
         let skipped = |skipper: NodeId, index, command: &C, other: NodeId, before| {
             let (command, nodes) = (summary(command), [skipper, other]);
             let description = format!(
-                "node {} skipped index {index}, where node {} committed {command}",
-                skipper.0, other.0
+                "{} skipped index {index}, where {} committed {command}",
+                skipper.named(),
+                other.named()
             );
             cx.conflict(before, &nodes, description)
         };

@@ -1,14 +1,11 @@
 //! Metrics for a replicated log: election time, commit latency and the number of terms.
 
-use alloc::collections::{BTreeMap, VecDeque};
-use alloc::vec;
-
-use kernel::histogram::Histogram;
 use kernel::id::NodeId;
 use kernel::port::Payload;
 use kernel::property::{
     CheckResult, Measurement, Metric, Moment, Observation, Property, RunEnd, Violation, Windowing,
 };
+use kernel::property::{Column, Operations, Sample};
 use kernel::time::SimTime;
 
 use crate::replicated_log::port::{LogIndication, LogRequest, ReplicatedLog};
@@ -17,16 +14,12 @@ use crate::replicated_log::port::{LogIndication, LogRequest, ReplicatedLog};
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct LogMetrics<C> {
     leader: Option<NodeId>,
-    /// The start of the current period without a leader, if any.
-    leaderless_since: Option<SimTime>,
-    elections: Histogram,
+    /// The periods without a leader.
+    elections: Operations<()>,
     last_term: u64,
-    /// The node and time of each uncommitted submission, oldest first. The node is `None` if it has crashed since.
-    submitted: BTreeMap<C, VecDeque<(Option<NodeId>, SimTime)>>,
-    abandoned: Histogram,
+    submitted: Operations<C>,
     /// The highest committed index. An entry is identified by its index, because commands can be equal.
     commit_index: u64,
-    commits: Histogram,
 }
 
 impl<C> Default for LogMetrics<C> {
@@ -53,15 +46,14 @@ impl<C> LogMetrics<C> {
     /// Creates an observer for any number of replicas.
     #[must_use]
     pub fn new() -> Self {
+        let mut elections = Operations::default();
+        elections.start((), None, SimTime::ZERO);
         LogMetrics {
-            abandoned: Histogram::new(),
             leader: None,
-            leaderless_since: Some(SimTime::ZERO),
-            elections: Histogram::default(),
+            elections,
             last_term: 0,
-            submitted: BTreeMap::new(),
+            submitted: Operations::default(),
             commit_index: 0,
-            commits: Histogram::default(),
         }
     }
 }
@@ -72,43 +64,27 @@ impl<C: Payload> Property<ReplicatedLog<C>> for LogMetrics<C> {
         moment: Moment,
         observation: &Observation<'_, ReplicatedLog<C>>,
     ) -> Result<(), Violation> {
+        self.elections.observe(moment, observation);
+        self.submitted.observe(moment, observation);
         match observation {
             Observation::Indicated(node, LogIndication::Leader { term, leader })
                 if *leader == Some(*node) && *term >= self.last_term =>
             {
-                if let Some(since) = self.leaderless_since.take() {
-                    self.elections.add(since, moment);
-                }
+                self.elections.end(&(), moment, [Sample::Elapsed]);
                 self.leader = *leader;
                 self.last_term = self.last_term.max(*term);
             }
-            Observation::Crashed(node) => {
-                if self.leader == Some(*node) {
-                    self.leaderless_since.get_or_insert(moment.at);
-                }
-                for (submitter, since) in self.submitted.values_mut().flatten() {
-                    if submitter.take_if(|it| it == node).is_some() {
-                        self.abandoned.add(*since, moment);
-                    }
-                }
+            Observation::Crashed(node) if self.leader == Some(*node) => {
+                self.elections.start((), None, moment.at)
             }
-            Observation::Requested(node, LogRequest::Append(command)) => self
-                .submitted
-                .entry(command.clone())
-                .or_default()
-                .push_back((Some(*node), moment.at)),
+            Observation::Requested(node, LogRequest::Append(command)) => {
+                self.submitted.start_another(command.clone(), *node, moment.at);
+            }
             Observation::Indicated(_, LogIndication::Committed { index, command })
                 if *index > self.commit_index =>
             {
                 self.commit_index = *index;
-                if let Some(waiting) = self.submitted.get_mut(command)
-                    && let Some((_, since)) = waiting.pop_front()
-                {
-                    self.commits.add(since, moment);
-                    if waiting.is_empty() {
-                        self.submitted.remove(command);
-                    }
-                }
+                self.submitted.end(command, moment, [Sample::Elapsed]);
             }
             _ => (),
         }
@@ -116,16 +92,10 @@ impl<C: Payload> Property<ReplicatedLog<C>> for LogMetrics<C> {
     }
 
     fn finish(&mut self, end: &RunEnd) -> CheckResult {
-        let mut measurements = vec![
-            Measurement::durations("election_time", &self.elections),
-            Measurement::durations("commit_latency", &self.commits),
-            Measurement::count("terms", self.last_term),
-        ];
-        let uncommitted =
-            self.submitted.values().flatten().filter_map(|(node, at)| node.map(|_| *at));
-        measurements.extend(Measurement::abandoned("commit_latency", &self.abandoned));
-        measurements.extend(Measurement::pending("commit_latency", uncommitted, end));
-        measurements.extend(Measurement::pending("election_time", self.leaderless_since, end));
+        let mut measurements =
+            self.elections.measure([("election_time", Column::Latency)], [], end);
+        measurements.extend(self.submitted.measure([("commit_latency", Column::Latency)], [], end));
+        measurements.push(Measurement::count("terms", self.last_term));
         CheckResult::Measured(measurements)
     }
 }

@@ -22,7 +22,7 @@ pub(super) fn log_order<C: Payload>() -> impl Checker<ReplicatedLog<C>> {
             ) => {
                 cx.count();
                 if let Some(last) = last.insert(node, *index).filter(|last| index <= last) {
-                    let message = format!("node {} committed index {index} after {last}", node.0);
+                    let message = format!("{} committed index {index} after {last}", node.named());
                     return cx.violation(&[node], message);
                 }
             }

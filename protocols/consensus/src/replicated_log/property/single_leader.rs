@@ -25,8 +25,10 @@ pub(super) fn single_leader<C: Payload>() -> impl Checker<ReplicatedLog<C>> {
             let (known, since) = *leaders.entry(term).or_insert((leader, Ignored(cx.moment)));
             if known != leader {
                 let description = format!(
-                    "node {} reported node {} as the leader of term {term}, which node {} already led",
-                    node.0, leader.0, known.0
+                    "{} reported {} as the leader of term {term}, which {} already led",
+                    node.named(),
+                    leader.named(),
+                    known.named()
                 );
                 return cx.conflict(since.0, &[leader, known], description);
             }

@@ -26,9 +26,10 @@ use Step::{Committed, Crashed, LeaderReported, Submitted};
 /// Returns the names of the properties that are violated by a run that consists of these steps.
 fn violated(steps: &[Step]) -> Vec<&'static str> {
     let mut broken = Vec::new();
-    for info in ASSERTABLE {
+    // Most histories list only some of the commits.
+    for info in ASSERTABLE.iter().filter(|it| it.name != "log_convergence") {
         let mut property: Box<dyn Property<Port>> =
-            checker(info.name).expect("every assertable property has a checker");
+            checker(info.name, 2).expect("every assertable property has a checker");
         let (mut moment, mut holds) = (Moment { at: SimTime::ZERO, event: 0 }, true);
         for step in steps {
             moment.event += 1;

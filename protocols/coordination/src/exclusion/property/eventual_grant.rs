@@ -67,15 +67,15 @@ impl<P: Exclusive> Property<P> for EventualGrant {
         let (requested, granted) = (wording.requested, wording.acquired_short);
         let held = CheckResult::held(self.grants, wording.noun);
         self.waiting.finish(end, "", held, |node, _, status| {
-            let node = node.0;
+            let node = node.named();
             match status {
                 ObligationStatus::Pending => {
-                    format!("node {node} waited {requested} when the run ended")
+                    format!("{node} waited {requested} when the run ended")
                 }
                 ObligationStatus::Late(at) => {
-                    format!("node {node} asked {requested} and {granted} only at {at}ms")
+                    format!("{node} asked {requested} and {granted} only at {at}ms")
                 }
-                _ => format!("node {node} asked {requested} and never {granted}"),
+                _ => format!("{node} asked {requested} and never {granted}"),
             }
         })
     }

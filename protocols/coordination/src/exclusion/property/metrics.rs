@@ -2,12 +2,11 @@
 
 use alloc::vec;
 
-use kernel::histogram::Histogram;
 use kernel::id::NodeId;
 use kernel::property::{
-    CheckResult, Measurement, Metric, Moment, Observation, Property, RunEnd, Stopwatch, Violation,
+    CheckResult, Measurement, Metric, Moment, Observation, Property, RunEnd, Violation,
 };
-use kernel::time::SimTime;
+use kernel::property::{Column, Operations, Sample};
 
 use crate::exclusion::port::{Exclusion, ExclusionIndication, ExclusionRequest};
 
@@ -15,12 +14,11 @@ use crate::exclusion::port::{Exclusion, ExclusionIndication, ExclusionRequest};
 /// delay.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct ExclusionMetrics {
-    waiting: Stopwatch<NodeId>,
+    waiting: Operations<NodeId>,
     inside: Option<NodeId>,
-    /// The time of the last exit, if other processes were waiting at that time.
-    last_exit: Option<SimTime>,
+    /// The periods from an exit to the next entry, if other processes were waiting.
+    handoffs: Operations<()>,
     entries: u64,
-    synchronization_delays: Histogram,
 }
 
 impl ExclusionMetrics {
@@ -43,40 +41,38 @@ impl Property<Exclusion> for ExclusionMetrics {
         moment: Moment,
         observation: &Observation<'_, Exclusion>,
     ) -> Result<(), Violation> {
+        self.waiting.observe(moment, observation);
+        self.handoffs.observe(moment, observation);
         match *observation {
             Observation::Requested(node, ExclusionRequest::Enter) if self.inside != Some(node) => {
-                self.waiting.start(node, moment.at);
+                self.waiting.start(node, node, moment.at);
             }
             Observation::Indicated(node, ExclusionIndication::Entered) => {
-                self.entries += 1;
-                self.inside = Some(node);
-                self.waiting.stop(&node, moment);
-                if let Some(last_exit) = self.last_exit.take() {
-                    self.synchronization_delays.add(last_exit, moment);
-                }
+                self.entries += u64::from(self.inside.replace(node) != Some(node));
+                self.waiting.end(&node, moment, [Sample::Elapsed]);
+                self.handoffs.end(&(), moment, [Sample::Elapsed]);
             }
             Observation::Indicated(_, ExclusionIndication::Exited) => {
                 self.inside = None;
-                self.last_exit = (!self.waiting.is_idle()).then_some(moment.at);
+                self.handoffs.start((), None, moment.at);
             }
-            Observation::Crashed(node) => {
-                self.waiting.abandon(moment, |it| *it == node);
-                self.inside.take_if(|inside| *inside == node);
-                if self.waiting.is_idle() {
-                    self.last_exit = None;
-                }
-            }
+            Observation::Crashed(node) => _ = self.inside.take_if(|inside| *inside == node),
             _ => (),
+        }
+        if self.waiting.open_count() == 0 {
+            self.handoffs.cancel(&());
         }
         Ok(())
     }
 
     fn finish(&mut self, end: &RunEnd) -> CheckResult {
         let mut measurements = vec![Measurement::count("entries", self.entries)];
-        measurements.extend(self.waiting.measurements("waiting_time", end));
-        measurements
-            .push(Measurement::durations("synchronization_delay", &self.synchronization_delays));
-        measurements.extend(Measurement::pending("synchronization_delay", self.last_exit, end));
+        measurements.extend(self.waiting.measure([("waiting_time", Column::Latency)], [], end));
+        measurements.extend(self.handoffs.measure(
+            [("synchronization_delay", Column::Latency)],
+            [],
+            end,
+        ));
         CheckResult::Measured(measurements)
     }
 }

@@ -22,9 +22,9 @@ pub(crate) fn mutual_exclusion<P: Exclusive>() -> impl Checker<P> {
             {
                 cx.count();
                 if let Some((holder, since)) = holders.iter().find(|(holder, _)| **holder != node) {
-                    let (new, old, wording) = (node.0, holder.0, P::WORDING);
+                    let (new, old, wording) = (node.named(), holder.named(), P::WORDING);
                     let (acquired, held) = (wording.acquired, wording.held);
-                    let message = format!("node {new} {acquired} while node {old} {held}");
+                    let message = format!("{new} {acquired} while {old} {held}");
                     return cx.conflict(since.0, &[*holder, node], message);
                 }
                 holders.entry(node).or_insert(Ignored(cx.moment));

@@ -34,8 +34,9 @@ pub(super) fn request_order() -> impl Checker<Exclusion> {
                     && *since < requested_at
                 {
                     let message = format!(
-                        "node {} asked at {requested_at}ms and entered before node {}, which had asked at {since}ms",
-                        node.0, first.0
+                        "{} asked at {requested_at}ms and entered before {}, which had asked at {since}ms",
+                        node.named(),
+                        first.named()
                     );
                     return cx.violation(&[*first, node], message);
                 }

@@ -48,7 +48,10 @@ impl EverySubscriberNotified {
 
     /// Returns the publication time of each notification that a correct subscriber has not received.
     pub(super) fn pending_since(&self) -> impl Iterator<Item = SimTime> {
-        self.obligations.iter().filter(|it| self.failures.is_correct(it.node)).map(|it| it.since.at)
+        self.obligations
+            .iter()
+            .filter(|it| self.failures.will_be_correct(it.node))
+            .map(|it| it.since.at)
     }
 
     fn on_indication(&mut self, node: NodeId, indication: &Indication, moment: Moment) {
@@ -152,7 +155,7 @@ impl Property<PubSub> for EverySubscriberNotified {
         let held = CheckResult::held(self.notified, "notification");
         self.obligations.finish(end, "notification", held, |(id, node), _, status| {
             let status = status.describe("received it", "did not receive it");
-            Description::about(id, format!("{id} was published, and node {} {status}", node.0))
+            Description::about(id, format!("{id} was published, and {} {status}", node.named()))
         })
     }
 }

@@ -1,12 +1,13 @@
 //! Metrics for notifications: their latency and their number.
 
-use alloc::vec;
-
+use alloc::collections::BTreeMap;
 use base::seen::SeenSet;
 use kernel::id::NodeId;
 use kernel::property::{
-    CheckResult, Measurement, Metric, Moment, Observation, Property, RunEnd, Stopwatch, Violation,
+    CheckResult, Measurement, Metric, Moment, Observation, Property, RunEnd, Violation,
 };
+use kernel::property::{Column, Operations, Sample};
+use kernel::time::SimTime;
 
 use super::every_subscriber_notified::EverySubscriberNotified;
 use crate::publish_subscribe::port::{Indication, PubSub};
@@ -16,7 +17,8 @@ use crate::{MessageId, ProducerId};
 /// notification at each client counts. Later ones are duplicates or are replayed from the client's journal.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct NotificationLatency {
-    published: Stopwatch<MessageId>,
+    published: BTreeMap<MessageId, SimTime>,
+    latencies: Operations<()>,
     /// The events that each subscriber has received from each publisher.
     received: SeenSet<(NodeId, ProducerId)>,
     notifications: u64,
@@ -44,15 +46,18 @@ impl Property<PubSub> for NotificationLatency {
         observation: &Observation<'_, PubSub>,
     ) -> Result<(), Violation> {
         self.required.observe(moment, observation)?;
+        self.latencies.observe(moment, observation);
         match observation {
             Observation::Indicated(_, Indication::Published { id, .. }) => {
-                self.published.restart(*id, moment.at);
+                self.published.entry(*id).or_insert(moment.at);
             }
             Observation::Indicated(node, Indication::Notified { id, .. })
                 if self.received.insert_from((*node, id.producer), id.seq) =>
             {
                 self.notifications += 1;
-                self.published.lap(id, moment);
+                if let Some(start) = self.published.get(id) {
+                    self.latencies.record(*start, moment, [Sample::Elapsed]);
+                }
             }
             _ => (),
         }
@@ -60,13 +65,11 @@ impl Property<PubSub> for NotificationLatency {
     }
 
     fn finish(&mut self, end: &RunEnd) -> CheckResult {
-        let mut measurements = vec![
-            Measurement::durations("notification_latency", &self.published.durations),
-            Measurement::count("notifications", self.notifications),
-        ];
         // In an idle system, the missing notifications never arrive.
         let starts = self.required.pending_since().filter(|_| end.idle_since.is_none());
-        measurements.extend(Measurement::pending("notification_latency", starts, end));
+        let mut measurements =
+            self.latencies.measure([("notification_latency", Column::Latency)], starts, end);
+        measurements.push(Measurement::count("notifications", self.notifications));
         CheckResult::Measured(measurements)
     }
 }

@@ -38,7 +38,7 @@ impl Property<PubSub> for NoDuplicateNotification {
         if is_new || is_replayed || self.failures.is_untrusted(node) {
             return Ok(());
         }
-        let description = Description::about(id, format!("node {} received {id} twice", node.0));
+        let description = Description::about(id, format!("{} received {id} twice", node.named()));
         Err(Violation::new(moment, &[node], description))
     }
 

@@ -28,7 +28,7 @@ pub(super) fn no_unwanted_notification() -> impl Checker<PubSub> {
                 if !patterns.any(|pattern| pattern.matches(topic)) {
                     let description = Description::about(
                         id,
-                        format!("node {} received {id} {topic} without a subscription", node.0),
+                        format!("{} received {id} {topic} without a subscription", node.named()),
                     );
                     return cx.violation(&[node], description);
                 }

@@ -32,11 +32,9 @@ use macros::payload;
 use super::message::{ConsumerMessage, Message};
 use super::queue_state::QueueState;
 use super::settings::{BrokerSettings, QueueSettings};
-use super::store::{QueueChange, QueueStore, StoredMessage};
+use super::store::{QueueChange, QueueStore};
 use crate::withheld::Withheld;
-use crate::{
-    ConfirmStatus, IndicationOnly, MessageEvent, MessageId, Messaging, ProducerMessage, Publish,
-};
+use crate::{ConfirmStatus, IndicationOnly, MessageId, Messaging, ProducerMessage, Publish};
 use mirroring::MIRROR_INCARNATION_BASE;
 
 /// A timer of the queue broker.
@@ -218,22 +216,6 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
     fn rebuild_queues(&mut self, fx: &mut impl Effects<Self>) {
         if self.settings.poll_wait.is_none() {
             self.notify_denied_consumers(fx);
-        }
-        let mut queues = self.settings.queues.iter();
-        if queues.any(|queue| queue.dead_letter_target.is_some()) {
-            let mut entries: BTreeMap<MessageId, Vec<u8>> = BTreeMap::new();
-            // Skip messages in terminal queues, which have no consumers. Their outcome is final.
-            let stored = self.store.messages.values();
-            let is_active = |stored: &&StoredMessage| {
-                !self.settings.queues[queue_index(stored.id)].is_terminal()
-            };
-            for StoredMessage { id, .. } in stored.filter(is_active) {
-                let queues = entries.entry(id.in_queue(0)).or_default();
-                queues.push(id.producer.queue);
-            }
-            for (id, queues) in entries {
-                fx.indicate(MessageEvent::Routed { id, queues });
-            }
         }
         if !self.store.prepared.is_empty() {
             self.report_in_doubt(fx);

@@ -143,6 +143,7 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
             return;
         }
         fx.indicate(MessageEvent::Replayed {
+            id,
             replay: Replay::for_all_groups(from),
             partition: None,
         });

@@ -374,9 +374,9 @@ fn check_bounded_buffer<Q: AtLeast<FairLoss>>(
             && let Some(prefetch) = consumer.settings.prefetch
             && consumer.buffered_count() > prefetch as usize
         {
-            let (node, buffered) = (process.node.0, consumer.buffered_count());
+            let (node, buffered) = (process.node.named(), consumer.buffered_count());
             return Err(format!(
-                "node {node} holds {buffered} messages, but its prefetch limit is {prefetch}"
+                "{node} holds {buffered} messages, but its prefetch limit is {prefetch}"
             ));
         }
     }

@@ -45,7 +45,7 @@ pub(super) fn integrity() -> impl Checker<Sagas> {
             ..Violation::new(
                 cx.moment,
                 &[node],
-                Description::about(saga, format!("node {} {description}", node.0)),
+                Description::about(saga, format!("{} {description}", node.named())),
             )
             .with_kind(known.map_or("never_executed", |_| "repeated"))
         })

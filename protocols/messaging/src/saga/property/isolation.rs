@@ -40,8 +40,8 @@ pub(super) fn isolation() -> impl Checker<Sagas> {
                     let description = Description::about(
                         rejected,
                         format!(
-                            "node {} rejected saga {rejected} because of saga {saga}, whose step it later compensated",
-                            node.0
+                            "{} rejected saga {rejected} because of saga {saga}, whose step it later compensated",
+                            node.named()
                         ),
                     );
                     return cx.conflict(since.0, &[node], description);

@@ -1,12 +1,9 @@
 //! The `saga_duration` metric.
 
 use alloc::collections::BTreeMap;
-use alloc::vec;
 
-use kernel::histogram::Histogram;
-use kernel::property::{
-    CheckResult, Measurement, Metric, Moment, Observation, Property, RunEnd, Violation,
-};
+use kernel::property::{CheckResult, Metric, Moment, Observation, Property, RunEnd, Violation};
+use kernel::property::{Column, Operations, Sample};
 use kernel::time::SimTime;
 
 use crate::saga::port::{SagaEvent, SagaId, Sagas};
@@ -16,7 +13,7 @@ use crate::saga::port::{SagaEvent, SagaId, Sagas};
 pub struct SagaMetrics {
     /// The sagas that have begun and not ended, each with the time of its first executed step.
     active: BTreeMap<SagaId, Option<SimTime>>,
-    durations: Histogram,
+    durations: Operations<()>,
 }
 
 impl SagaMetrics {
@@ -33,6 +30,7 @@ impl Property<Sagas> for SagaMetrics {
         moment: Moment,
         observation: &Observation<'_, Sagas>,
     ) -> Result<(), Violation> {
+        self.durations.observe(moment, observation);
         match *observation {
             Observation::Indicated(_, SagaEvent::Started { saga, .. }) => {
                 self.active.entry(*saga).or_default();
@@ -45,7 +43,7 @@ impl Property<Sagas> for SagaMetrics {
             }
             Observation::Indicated(_, SagaEvent::Finished(saga, _)) => {
                 if let Some(Some(since)) = self.active.remove(saga) {
-                    self.durations.add(since, moment);
+                    self.durations.record(since, moment, [Sample::Elapsed]);
                 }
             }
             _ => (),
@@ -54,12 +52,11 @@ impl Property<Sagas> for SagaMetrics {
     }
 
     fn finish(&mut self, end: &RunEnd) -> CheckResult {
-        let mut measurements = vec![Measurement::durations("saga_duration", &self.durations)];
-        measurements.extend(Measurement::pending(
-            "saga_duration",
-            self.active.values().map(|it| it.unwrap_or(end.at)),
+        let active = self.active.values().flatten().copied();
+        CheckResult::Measured(self.durations.measure(
+            [("saga_duration", Column::Latency)],
+            active,
             end,
-        ));
-        CheckResult::Measured(measurements)
+        ))
     }
 }

@@ -86,12 +86,14 @@ fn violated_by<P: Payload, T: Timestamp>(
     let (old, new) = (old.node, new.node);
     let message = match before {
         true => format!(
-            "node {}: {one}, happened before node {}: {two}, but the timestamps do not reflect that",
-            old.0, new.0
+            "{}: {one}, happened before {}: {two}, but the timestamps do not reflect that",
+            old.named(),
+            new.named()
         ),
         false => format!(
-            "node {}: {one}, and node {}: {two}, are concurrent, but the timestamps order them",
-            old.0, new.0
+            "{}: {one}, and {}: {two}, are concurrent, but the timestamps order them",
+            old.named(),
+            new.named()
         ),
     };
     let nodes = [old, new];

@@ -67,7 +67,7 @@ impl Ledger {
 }
 
 fn describe((origin, message): &Sent) -> String {
-    format!("{} from node {}", summary(message), origin.0)
+    format!("{} from {}", summary(message), origin.named())
 }
 
 /// Checks that a receiver is a member, and that it delivers neither duplicates nor messages that were never sent.
@@ -87,7 +87,7 @@ pub(super) fn group_integrity() -> impl Checker<GroupCommunication> {
         } else {
             return Ok(());
         };
-        let message = format!("node {} delivered {} {problem}", node.0, describe(&sent));
+        let message = format!("{} delivered {} {problem}", node.named(), describe(&sent));
         cx.violation(&[node], message).map_err(|it| it.with_kind(kind))
     })
 }
@@ -160,7 +160,7 @@ pub(super) fn group_delivery(nodes: u32) -> impl Checker<GroupCommunication> {
             }
         },
         |(sent, receiver, _), _, status| {
-            let receiver = receiver.map_or("the group".into(), |node| format!("node {}", node.0));
+            let receiver = receiver.map_or("the group".into(), |node| format!("{}", node.named()));
             let sent = describe(sent);
             let status =
                 status.describe(&format!("delivered {sent}"), &format!("did not deliver {sent}"));
@@ -201,9 +201,9 @@ pub(super) fn group_order() -> impl Checker<GroupCommunication> {
                 cx.count();
                 if position < last {
                     let (earlier, sent, p, q) =
-                        (describe(&earlier), describe(&sent), node.0, other.0);
+                        (describe(&earlier), describe(&sent), node.named(), other.named());
                     let message = format!(
-                        "node {p} delivered {earlier} before {sent}, and node {q} in the opposite order"
+                        "{p} delivered {earlier} before {sent}, and {q} in the opposite order"
                     );
                     return cx.conflict(moment.0, &[other, node], message);
                 }

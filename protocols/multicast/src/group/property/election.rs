@@ -19,9 +19,8 @@ pub(super) fn unique_coordinator() -> impl Checker<GroupCommunication> {
                 cx.count();
                 let (other, since) = *acting.get_or_insert((node, Ignored(cx.moment)));
                 if other != node {
-                    let (new, old) = (node.0, other.0);
-                    let message =
-                        format!("node {new} became the coordinator while node {old} was one");
+                    let (new, old) = (node.named(), other.named());
+                    let message = format!("{new} became the coordinator while {old} was one");
                     return cx.conflict(since.0, &[other, node], message);
                 }
             }
@@ -58,7 +57,7 @@ pub(super) fn election_termination() -> impl Checker<GroupCommunication> {
         },
         |node, _, status| {
             let status = status.describe("learned the winner", "did not learn the winner");
-            format!("node {} started an election and {status}", node.0).into()
+            format!("{} started an election and {status}", node.named()).into()
         },
     )
 }

@@ -2,17 +2,15 @@
 
 mod sequential_consistency;
 
-use alloc::collections::{BTreeMap, VecDeque};
-use alloc::{format, vec};
+use alloc::format;
 
 use base::property_table::properties;
-use kernel::histogram::Histogram;
 use kernel::id::NodeId;
 use kernel::property::{
-    CheckResult, Checker, Exempt, Measurement, Metric, Moment, Observation, Property, RunEnd,
-    Violation, leads_to,
+    CheckResult, Checker, Exempt, Metric, Moment, Observation, Property, RunEnd, Violation,
+    leads_to,
 };
-use kernel::time::SimTime;
+use kernel::property::{Column, Operations, Sample};
 
 use super::{Access, SharedMemory};
 use sequential_consistency::SequentialConsistency;
@@ -49,18 +47,14 @@ fn access_termination() -> impl Checker<SharedMemory> {
         },
         |(node, _), access, status| {
             let status = status.describe("completed", "did not complete");
-            format!("node {} requested {}, which {status}", node.0, access.data).into()
+            format!("{} requested {}, which {status}", node.named(), access.data).into()
         },
     )
 }
 
 /// An observer that measures the latency of accesses.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-pub struct AccessLatency {
-    requested_at: BTreeMap<NodeId, VecDeque<SimTime>>,
-    abandoned: Histogram,
-    latencies: Histogram,
-}
+pub struct AccessLatency(Operations<NodeId>);
 
 impl AccessLatency {
     /// The metrics of shared memory.
@@ -74,33 +68,16 @@ impl Property<SharedMemory> for AccessLatency {
         moment: Moment,
         observation: &Observation<'_, SharedMemory>,
     ) -> Result<(), Violation> {
+        self.0.observe(moment, observation);
         match *observation {
-            Observation::Requested(node, _) => {
-                self.requested_at.entry(node).or_default().push_back(moment.at);
-            }
-            Observation::Indicated(node, _) => {
-                if let Some(since) = self.requested_at.entry(node).or_default().pop_front() {
-                    self.latencies.add(since, moment);
-                }
-            }
-            Observation::Crashed(node) => {
-                for since in self.requested_at.remove(&node).into_iter().flatten() {
-                    self.abandoned.add(since, moment);
-                }
-            }
+            Observation::Requested(node, _) => self.0.start_another(node, node, moment.at),
+            Observation::Indicated(node, _) => _ = self.0.end(&node, moment, [Sample::Elapsed]),
             _ => (),
         }
         Ok(())
     }
 
     fn finish(&mut self, end: &RunEnd) -> CheckResult {
-        let mut measurements = vec![Measurement::durations("access_latency", &self.latencies)];
-        measurements.extend(Measurement::abandoned("access_latency", &self.abandoned));
-        measurements.extend(Measurement::pending(
-            "access_latency",
-            self.requested_at.values().flatten().copied(),
-            end,
-        ));
-        CheckResult::Measured(measurements)
+        CheckResult::Measured(self.0.measure([("access_latency", Column::Latency)], [], end))
     }
 }

@@ -73,8 +73,8 @@ impl Property<SharedMemory> for SequentialConsistency {
             Observation::Indicated(node, completion) if !self.failures.is_untrusted(node) => {
                 self.complete(node, *completion, moment).ok_or_else(|| {
                     let message = format!(
-                        "node {} reported {completion}, which does not match its oldest pending access",
-                        node.0
+                        "{} reported {completion}, which does not match its oldest pending access",
+                        node.named()
                     );
                     Violation::new(moment, &[node], message).with_kind("unmatched_completion")
                 })?;
@@ -102,8 +102,8 @@ impl Property<SharedMemory> for SequentialConsistency {
         let index = limits.partition_point(|limit| self.has_interleaving(*limit) != Some(false));
         let (node, Operation { address, value, .. }, moment) = self.completions[index];
         let message = format!(
-            "node {} read {value} from address {address}, and no interleaving explains this and the earlier reads",
-            node.0
+            "{} read {value} from address {address}, and no interleaving explains this and the earlier reads",
+            node.named()
         );
         let last_of_others = |is_match: &dyn Fn(&Operation) -> bool| {
             let mut earlier = self.completions[..index].iter();

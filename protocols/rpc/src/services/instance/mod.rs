@@ -413,10 +413,7 @@ impl Instance {
         if let (Some((fetch, _)), Some(poll)) = (service.poll, &service.settings.poll) {
             fx.arm(Timer::Poll, poll.every);
             if !core::mem::replace(&mut self.interpreter.state.is_polling, true) {
-                let key = self.submit(fetch, 0, fx);
-                if let Some(end) = self.interpreter.graph.drain_from {
-                    fx.indicate(Indication::Polling(key, end));
-                }
+                self.submit(fetch, 0, fx);
             }
         }
     }

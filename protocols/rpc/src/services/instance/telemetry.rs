@@ -75,6 +75,7 @@ impl Instance {
             is_busy = true;
             fx.indicate(match span {
                 Span::Called(completed, parent) => call_span(&completed, Some(parent), now),
+                Span::Queued(key, request) => Indication::Queued(key, request.endpoint),
                 Span::Served(key, request, status, timing) => Indication::Served(ServerSpan {
                     key,
                     endpoint: request.endpoint,

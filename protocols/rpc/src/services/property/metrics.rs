@@ -1,17 +1,14 @@
 //! The metrics of a service, an endpoint, an edge or a single node, computed from spans.
 
 use alloc::collections::BTreeMap;
-use alloc::collections::BTreeSet;
-use alloc::collections::btree_map::Entry;
 use alloc::string::{String, ToString};
-use alloc::vec::Vec;
 
-use kernel::histogram::Histogram;
 use kernel::prelude::*;
 use kernel::property::MetricUnit;
 use kernel::property::{
     CheckResult, Measurement, Metric, Moment, Observation, Property, RunEnd, Violation, Windowing,
 };
+use kernel::property::{Column, Operations, Sample};
 use kernel::text::Text;
 use kernel::time::SimTime;
 
@@ -95,19 +92,28 @@ pub const METRICS: &[Metric] = &[
 /// The metrics that callers measure. Servers measure the others.
 pub const CALL_METRICS: &[Metric] = METRICS.split_at(9).0;
 
-/// The metrics to which an unfinished call can add a sample.
-const SAMPLED_PER_CALL: [&str; 10] = [
-    "attempts",
-    "success_ratio",
-    "call_latency",
-    "first_message_latency",
-    "pool_wait",
-    "pool_wait_ratio",
-    "hit_ratio",
-    "shed_ratio",
-    "queue_time",
-    "stale_ratio",
-];
+/// Returns the kind of a metric that has a sample for each call, request or message.
+fn column(metric: &str) -> Option<Column> {
+    Some(match metric {
+        "call_latency" | "message_latency" => Column::Latency,
+        "success_ratio" => Column::SuccessRatio,
+        "first_message_latency" | "pool_wait" | "queue_time" => Column::Durations,
+        "attempts" | "pool_wait_ratio" | "hit_ratio" | "shed_ratio" | "stale_ratio" => {
+            Column::Ratio
+        }
+        _ => return None,
+    })
+}
+
+/// The key of an operation. The attempts of a request share the keys of their calls.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+enum Key {
+    /// A call of this node. While it is open, it can also add a sample at its server.
+    Call(NodeId, IdempotencyKey),
+    /// A request that this server has queued. It can outlast its call.
+    Request(NodeId, IdempotencyKey),
+    Message(IdempotencyKey),
+}
 
 /// The part of a service graph that a label selects. `None` matches everything.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
@@ -173,22 +179,13 @@ pub struct Telemetry {
     nodes: BTreeMap<NodeId, Capacity>,
     numerator: u64,
     denominator: u64,
-    durations: Histogram,
+    /// The kind of the metric, if `operations` measures it.
+    column: Option<Column>,
+    operations: Operations<Key>,
     /// The number of cores, threads or nodes in service, depending on the metric, and the time of the last change.
     capacity: (u64, SimTime),
     order: WriteOrder,
-    /// The start times of the unfinished calls in the scope, by caller and key. The attempts of a request share their keys.
-    pending: BTreeMap<(NodeId, IdempotencyKey), Vec<SimTime>>,
-    /// The unfinished calls of clients outside the scope, which may yet lead to a call inside it.
-    upstream: BTreeSet<IdempotencyKey>,
-    abandoned: Histogram,
-    /// The number of failed calls that the durations omit.
-    failed: u64,
-    /// The polls that started after the workload had ended.
-    late_polls: BTreeSet<IdempotencyKey>,
     poll_delay: PollDelay,
-    /// The time at which each unacknowledged message was stored.
-    enqueued: BTreeMap<IdempotencyKey, SimTime>,
 }
 
 impl Telemetry {
@@ -202,16 +199,11 @@ impl Telemetry {
             nodes: BTreeMap::new(),
             numerator: 0,
             denominator: 0,
-            durations: Histogram::new(),
+            column: column(metric),
+            operations: Operations::default(),
             capacity: (0, SimTime::ZERO),
             order: WriteOrder::default(),
-            pending: BTreeMap::new(),
-            upstream: BTreeSet::new(),
-            abandoned: Histogram::new(),
-            failed: 0,
-            late_polls: BTreeSet::new(),
             poll_delay: PollDelay::default(),
-            enqueued: BTreeMap::new(),
         })
     }
 
@@ -220,41 +212,42 @@ impl Telemetry {
         self.denominator = self.denominator.saturating_add(denominator);
     }
 
-    fn add_duration(&mut self, duration: SimDuration, now: Moment) {
-        let since = now.at.as_nanos().saturating_sub(duration.as_nanos());
-        self.durations.add(SimTime::from_nanos(since), now);
-    }
-
-    fn on_call(&mut self, span: &CallSpan, now: Moment) {
+    fn on_call(&mut self, caller: NodeId, span: &CallSpan, now: Moment) {
         let is_success = !matches!(span.status, CallStatus::Error(_));
-        match self.metric {
-            "calls" => self.add(true, 0),
-            "attempts" => self.add(span.attempts, 1),
-            "success_ratio" | "throughput" => self.add(is_success, 1),
-            "call_latency" if is_success => self.add_duration(span.total, now),
-            "call_latency" => self.failed += 1,
-            "first_message_latency" => {
-                if let Some(latency) = span.first_message {
-                    self.add_duration(latency, now);
-                }
-            }
-            "pool_wait" => self.add_duration(span.pool, now),
+        let sample = match self.metric {
+            "calls" => return self.add(true, 0),
+            "throughput" => return self.add(is_success, 1),
+            "attempts" => Sample::of(span.attempts),
+            "success_ratio" => Sample::of(is_success),
+            "call_latency" if is_success => Sample::Duration(span.total),
+            "call_latency" => Sample::Failed,
+            "first_message_latency" => span.first_message.map_or(Sample::None, Sample::Duration),
+            "pool_wait" => Sample::Duration(span.pool),
             "pool_wait_ratio" => {
                 let is_rejected = span.status == CallStatus::Error(ErrorCause::PoolExhausted);
-                self.add(span.pool > SimDuration::ZERO || is_rejected, 1);
+                Sample::of(span.pool > SimDuration::ZERO || is_rejected)
             }
-            "hit_ratio" if span.is_lookup => self.add(span.status == CallStatus::Hit, 1),
-            _ => (),
-        }
+            "hit_ratio" if span.is_lookup => Sample::of(span.status == CallStatus::Hit),
+            _ => Sample::None,
+        };
+        self.end(Key::Call(caller, span.key), span.total, now, sample);
     }
 
-    fn on_served(&mut self, span: &ServerSpan, now: Moment) {
-        match self.metric {
-            "served" => self.add(true, 0),
-            "shed_ratio" => self.add(span.status == ServerStatus::Shed, 1),
-            "queue_time" if span.status != ServerStatus::Shed => self.add_duration(span.queue, now),
-            _ => (),
-        }
+    fn on_served(&mut self, server: NodeId, span: &ServerSpan, now: Moment) {
+        let sample = match self.metric {
+            "served" => return self.add(true, 0),
+            "shed_ratio" => Sample::of(span.status == ServerStatus::Shed),
+            "queue_time" if span.status != ServerStatus::Shed => Sample::Duration(span.queue),
+            _ => return,
+        };
+        self.end(Key::Request(server, span.key), span.total, now, sample);
+    }
+
+    /// Ends an operation that has lasted for `duration`, even if no indication has announced its start.
+    fn end(&mut self, key: Key, duration: SimDuration, now: Moment, sample: Sample) {
+        let start = SimTime::from_nanos(now.at.as_nanos().saturating_sub(duration.as_nanos()));
+        let start = self.operations.cancel(&key).unwrap_or(start);
+        self.operations.record(start, now, [sample]);
     }
 
     fn on_usage(&mut self, usage: &Usage) {
@@ -283,40 +276,7 @@ impl Telemetry {
             _ => return,
         };
         if self.nodes.get(&id).is_some_and(|node| self.scope.includes_request(node, endpoint)) {
-            self.add(is_stale, 1);
-        }
-    }
-
-    /// Tracks the unfinished calls. Each can add a sample at its caller and at its server.
-    fn track_calls(&mut self, now: SimTime, id: NodeId, indication: &Indication) {
-        match indication {
-            Indication::Calling(key, endpoint)
-            | Indication::Rpc(Either::Left(CallEvent::Started {
-                key,
-                request: Request { endpoint, .. },
-                ..
-            })) if self
-                .nodes
-                .get(&id)
-                .is_some_and(|node| self.scope.includes_call(node.service.as_str(), endpoint)) =>
-            {
-                self.pending.entry((id, *key)).or_default().push(now)
-            }
-            Indication::Rpc(Either::Left(CallEvent::Started { key, .. })) => {
-                _ = self.upstream.insert(*key)
-            }
-            Indication::Rpc(Either::Left(CallEvent::Finished { key, .. })) => {
-                _ = self.upstream.remove(key)
-            }
-            Indication::Called(span) => {
-                if let Entry::Occupied(mut starts) = self.pending.entry((id, span.key)) {
-                    starts.get_mut().remove(0);
-                    if starts.get().is_empty() {
-                        starts.remove();
-                    }
-                }
-            }
-            _ => (),
+            self.operations.record(now.at, now, [Sample::of(is_stale)]);
         }
     }
 
@@ -342,13 +302,8 @@ impl Telemetry {
 
     fn set_capacity(&mut self, id: NodeId, node: Option<Capacity>, moment: Moment) {
         let now = moment.at;
-        if node.as_ref().is_none_or(|it| it.is_down) {
-            let calls = self.pending.iter().filter(|((caller, _), _)| *caller == id);
-            for start in calls.flat_map(|(_, starts)| starts) {
-                self.abandoned.add(*start, moment);
-            }
-            self.upstream.retain(|key| key.client != id);
-            self.pending.retain(|(caller, _), _| *caller != id);
+        if node.as_ref().is_some_and(|it| it.is_down) {
+            self.operations.abandon(id, moment);
         }
         self.add(0_u64, self.available(now));
         let removed = self.nodes.remove(&id).map_or(0, |old| self.units(&old));
@@ -369,26 +324,11 @@ impl Property<ServiceGraph> for Telemetry {
         now: Moment,
         observation: &Observation<'_, ServiceGraph>,
     ) -> Result<(), Violation> {
-        if let Observation::Indicated(id, indication) = *observation {
-            match indication {
-                Indication::Polling(key, end) if now.at >= SimTime::ZERO.after(*end) => {
-                    _ = self.late_polls.insert(*key)
-                }
-                Indication::Calling(key, _)
-                | Indication::Called(CallSpan { key, .. })
-                | Indication::Served(ServerSpan { key, .. })
-                    if self.late_polls.contains(&IdempotencyKey { subcall: 0, ..*key }) =>
-                {
-                    return Ok(());
-                }
-                _ => (),
-            }
-            if self.metric == "stale_ratio" {
-                self.count_stale_reads(now, id, indication);
-            }
-            if SAMPLED_PER_CALL.contains(&self.metric) {
-                self.track_calls(now.at, id, indication);
-            }
+        self.operations.observe(now, observation);
+        self.poll_delay.delays.observe(now, observation);
+        if let (Observation::Indicated(id, indication), "stale_ratio") = (observation, self.metric)
+        {
+            self.count_stale_reads(now, *id, indication);
         }
         match *observation {
             Observation::Crashed(id) => self.set_capacity(id, None, now),
@@ -400,13 +340,30 @@ impl Property<ServiceGraph> for Telemetry {
                     return Ok(());
                 };
                 match indication {
+                    Indication::Calling(key, endpoint)
+                    | Indication::Rpc(Either::Left(CallEvent::Started {
+                        key,
+                        request: Request { endpoint, .. },
+                        ..
+                    })) if self.column.is_some()
+                        && !matches!(self.metric, "message_latency" | "stale_ratio")
+                        && scope.includes_call(node.service.as_str(), endpoint) =>
+                    {
+                        self.operations.start_another(Key::Call(id, *key), id, now.at);
+                    }
+                    Indication::Queued(key, endpoint)
+                        if matches!(self.metric, "queue_time" | "shed_ratio")
+                            && scope.includes_request(node, endpoint) =>
+                    {
+                        self.operations.start_another(Key::Request(id, *key), id, now.at);
+                    }
                     Indication::Called(span)
                         if scope.includes_call(node.service.as_str(), &span.endpoint) =>
                     {
-                        self.on_call(span, now);
+                        self.on_call(id, span, now);
                     }
                     Indication::Served(span) if scope.includes_request(node, &span.endpoint) => {
-                        self.on_served(span, now);
+                        self.on_served(id, span, now);
                     }
                     Indication::Usage(usage) if node.cores > 0 && scope.includes_node(node) => {
                         self.on_usage(usage);
@@ -423,13 +380,11 @@ impl Property<ServiceGraph> for Telemetry {
                         if matches!(self.metric, "message_latency" | "peak_depth")
                             && scope.includes_node(node) =>
                     {
-                        self.enqueued.entry(*key).or_insert(now.at);
-                        self.numerator = self.numerator.max(self.enqueued.len() as u64);
+                        self.operations.start(Key::Message(*key), None, now.at);
+                        self.numerator = self.numerator.max(self.operations.open_count() as u64);
                     }
                     Indication::Acknowledged(key) => {
-                        if let Some(start) = self.enqueued.remove(key) {
-                            self.durations.add(start, now);
-                        }
+                        self.operations.end(&Key::Message(*key), now, [Sample::Elapsed]);
                     }
                     Indication::Polled(number)
                         if self.metric == "poll_delay" && scope.includes_node(node) =>
@@ -446,46 +401,21 @@ impl Property<ServiceGraph> for Telemetry {
 
     fn finish(&mut self, end: &RunEnd) -> CheckResult {
         let name = self.name;
+        if let Some(column) = self.column {
+            return CheckResult::Measured(self.operations.measure([(name, column)], [], end));
+        }
         let measurement = match self.metric {
             "calls" | "served" | "peak_depth" | "peak_queue" | "peak_memory_bytes" => {
                 Some(Measurement::count(name, self.numerator))
             }
-            "message_latency" => {
-                let pending = Measurement::pending(name, self.enqueued.values().copied(), end);
-                return CheckResult::Measured(
-                    [Measurement::durations(name, &self.durations)]
-                        .into_iter()
-                        .chain(pending)
-                        .collect(),
-                );
-            }
             "poll_delay" => return CheckResult::Measured(self.poll_delay.measurements(name, end)),
             "replicas" => Some(Measurement::count(name, self.capacity.0)),
             "throughput" => Measurement::per_second(name, self.numerator, end),
-            "call_latency" | "first_message_latency" | "pool_wait" | "queue_time" => {
-                Some(Measurement::durations(name, &self.durations))
-            }
             _ => {
                 let denominator = self.denominator.saturating_add(self.available(end.at));
                 Measurement::ratio(name, self.numerator, denominator)
             }
         };
-        // The other durations cover only a part of a call, so the age of the call is no lower bound.
-        let starts = self
-            .pending
-            .values()
-            .flatten()
-            .map(|start| if self.metric == "call_latency" { *start } else { end.at });
-        let starts = starts.chain(self.upstream.iter().map(|_| end.at));
-        let abandoned = Measurement::abandoned(name, &self.abandoned)
-            .filter(|_| matches!(self.metric, "success_ratio" | "call_latency"));
-        CheckResult::Measured(
-            measurement
-                .into_iter()
-                .chain(Measurement::pending(name, starts, end))
-                .chain(abandoned)
-                .chain(Measurement::failed(name, self.failed))
-                .collect(),
-        )
+        CheckResult::Measured(measurement.into_iter().collect())
     }
 }

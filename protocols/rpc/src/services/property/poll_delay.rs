@@ -1,11 +1,10 @@
 //! The `poll_delay` metric.
 
 use alloc::collections::BTreeMap;
-use alloc::vec;
 use alloc::vec::Vec;
 
-use kernel::histogram::Histogram;
 use kernel::id::NodeId;
+use kernel::property::{Column, Operations, Sample};
 use kernel::property::{Measurement, Moment, RunEnd};
 use kernel::time::SimTime;
 
@@ -23,7 +22,7 @@ pub(super) struct PollDelay {
     sources: BTreeMap<NodeId, NodeId>,
     /// The latest version that each poller has fetched.
     cursors: BTreeMap<NodeId, u64>,
-    delays: Histogram,
+    pub(super) delays: Operations<()>,
 }
 
 impl PollDelay {
@@ -50,7 +49,7 @@ impl PollDelay {
     pub(super) fn on_polled(&mut self, now: Moment, poller: NodeId, number: u64) {
         let cursor = self.cursors.entry(poller).or_default();
         *cursor = number.max(*cursor);
-        self.delays.add(self.written_at(poller, number).min(now.at), now);
+        self.delays.record(self.written_at(poller, number).min(now.at), now, [Sample::Elapsed]);
     }
 
     fn written_at(&self, poller: NodeId, number: u64) -> SimTime {
@@ -67,8 +66,6 @@ impl PollDelay {
             });
             rows.map(|(_, number)| self.written_at(*poller, *number))
         });
-        let mut measurements = vec![Measurement::durations(name, &self.delays)];
-        measurements.extend(Measurement::pending(name, unfetched, end));
-        measurements
+        self.delays.measure([(name, Column::Latency)], unfetched, end)
     }
 }

@@ -82,9 +82,9 @@ impl Session {
         {
             self.checked += 1;
             if position(read) < position(bound) {
-                let node = call.client.0;
+                let node = call.client.named();
                 let message = format!(
-                    "node {node} read {read} for key {key} in {call}, although it had already {verb} {bound}"
+                    "{node} read {read} for key {key} in {call}, although it had already {verb} {bound}"
                 );
                 let (written, cached) =
                     (self.order.written_at(key, bound), self.cached.get(&(key, read)));

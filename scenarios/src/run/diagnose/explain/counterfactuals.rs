@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use super::Explainer;
 use crate::run::execute::{Cause, Causes, Minimality, NetworkVariation, Occurrence, Variation};
 use crate::run::plan;
+use crate::run::policy::Policy;
 
 /// Maximum number of causes whose absence is described.
 const COUNTERFACTUALS_MAX: usize = 3;
@@ -22,7 +23,7 @@ impl Explainer<'_> {
         if causes.list.is_empty()
             && !is_metric
             && !is_scripted
-            && !scenario.protocol.entry.info.is_black_box
+            && Policy::of(scenario).shows_messages
             && !plan::has_uniform_latency(scenario)
         {
             let latency = plan::median(&plan::sampler(&scenario.network.latency));

@@ -1,5 +1,6 @@
 //! Describes trace events in sentences.
 
+use crate::run::policy::Policy;
 use engine::sim::Action;
 use engine::trace::{DropReason, Trace, TraceEvent, TraceEventKind as Kind};
 use kernel::id::NodeId;
@@ -12,9 +13,9 @@ use kernel::time::format_instant;
 
 /// Returns a sentence about an event, without its time.
 pub(super) fn event(scenario: &Scenario, trace: &Trace, event: &TraceEvent) -> String {
-    let (fields, node) = (event.kind.fields(), event.node.0);
+    let (fields, node) = (event.kind.fields(), event.node.named());
     let text = fields.text.map_or("", |id| trace.string(id));
-    let peer = fields.peer.map_or(0, |peer| peer.0);
+    let peer = fields.peer.unwrap_or(event.node).named();
     let cause = trace.get(event.cause);
     let since = |verb| {
         cause
@@ -22,31 +23,31 @@ pub(super) fn event(scenario: &Scenario, trace: &Trace, event: &TraceEvent) -> S
             .map_or_else(String::new, |it| format!(" ({verb} at {})", format_instant(it.at)))
     };
     let message = match fields.reason.is_some_and(DropReason::is_at_receiver) {
-        true => format!("{text} from node {peer} to node {node}"),
-        false => format!("{text} from node {node} to node {peer}"),
+        true => format!("{text} from {peer} to {node}"),
+        false => format!("{text} from {node} to {peer}"),
     };
     match event.kind {
-        Kind::Request(_) => format!("node {node} received the request {text}"),
-        Kind::Skip(_) => format!("node {node} was down and missed the request {text}"),
-        Kind::Deliver(_) => format!("node {node} delivered {text}"),
-        Kind::Send { .. } => format!("node {node} sent {text} to node {peer}"),
-        Kind::Recv { .. } => match cause.map_or(peer, |send| send.node.0) {
-            sender if sender != peer => format!(
-                "node {node} received {text} from node {sender}, which posed as node {peer}"
-            ),
-            sender if sender == node => format!("node {node} received {text} from itself"),
-            _ => format!("node {node} received {text} from node {peer}{}", since("sent")),
+        Kind::Request(_) => format!("{node} received the request {text}"),
+        Kind::Skip(_) => format!("{node} was down and missed the request {text}"),
+        Kind::Deliver(_) => format!("{node} delivered {text}"),
+        Kind::Send { .. } => format!("{node} sent {text} to {peer}"),
+        Kind::Recv { .. } => match cause.map_or(peer, |send| send.node.named()) {
+            sender if sender != peer => {
+                format!("{node} received {text} from {sender}, which posed as {peer}")
+            }
+            sender if sender == node => format!("{node} received {text} from itself"),
+            _ => format!("{node} received {text} from {peer}{}", since("sent")),
         },
         Kind::Drop { reason, .. } => format!("{message} {}", drop_reason(reason)),
         Kind::Duplicate { .. } => format!("{message} was duplicated"),
         Kind::Corrupt { .. } => format!("an undetected bit flip produced {message}"),
         Kind::Hold { .. } => format!("{message} was held by a partition"),
         Kind::Arm(_, duration) => {
-            format!("node {node} set timer `{text}` for {}", duration.rounded())
+            format!("{node} set timer `{text}` for {}", duration.rounded())
         }
-        Kind::Timer(_) => format!("timer `{text}` fired on node {node}{}", since("set")),
-        Kind::Disarm(_) => format!("node {node} canceled timer `{text}`"),
-        Kind::Persist(_) => format!("node {node} wrote to disk: {text}"),
+        Kind::Timer(_) => format!("timer `{text}` fired on {node}{}", since("set")),
+        Kind::Disarm(_) => format!("{node} canceled timer `{text}`"),
+        Kind::Persist(_) => format!("{node} wrote to disk: {text}"),
         Kind::Mark(_) => match scenario
             .protocol
             .entry
@@ -55,11 +56,11 @@ pub(super) fn event(scenario: &Scenario, trace: &Trace, event: &TraceEvent) -> S
             .chain(crate::marks::COMMON)
             .find(|it| it.name == text && !it.description.is_empty())
         {
-            Some(mark) => format!("on node {node}, {}", mark.description),
-            None => format!("node {node} emitted the mark `{text}`"),
+            Some(mark) => format!("on {node}, {}", mark.description),
+            None => format!("{node} emitted the mark `{text}`"),
         },
-        Kind::Log(_) => format!("node {node} logged: {text}"),
-        Kind::Panic => format!("node {node} panicked"),
+        Kind::Log(_) => format!("{node} logged: {text}"),
+        Kind::Panic => format!("{node} panicked"),
         Kind::Crash(number)
         | Kind::Recover(number)
         | Kind::Absent(number)
@@ -88,51 +89,51 @@ const fn drop_reason(reason: DropReason) -> &'static str {
 /// Describes the start or the end of a fault.
 fn fault(scenario: &Scenario, trace: &Trace, event: &TraceEvent, number: u32) -> String {
     let kind = scenario.faults.get(number as usize).map(|it| &it.kind);
-    let (wording, node) = (kind.map(FaultWording::of), event.node.0);
+    let (wording, node) = (kind.map(FaultWording::of), event.node.named());
     let name = kind.map_or_else(String::new, FaultKind::display_name);
     let is_partition = kind.is_some_and(|it| it.traits().is_partition);
     match (event.kind, kind) {
         (Kind::Fault(_), Some(FaultKind::Kill { .. })) => {
-            format!("the processes of node {node} were killed")
+            format!("the processes of {node} were killed")
         }
-        (_, Some(FaultKind::Kill { .. })) => format!("the command of node {node} was restarted"),
-        (Kind::Crash(_), _) if scenario.protocol.entry.info.is_black_box => {
-            format!("node {node} lost power")
+        (_, Some(FaultKind::Kill { .. })) => format!("the command of {node} was restarted"),
+        (Kind::Crash(_), _) if !Policy::of(scenario).shows_messages => {
+            format!("{node} lost power")
         }
         (Kind::Crash(_), _) => match wording.and_then(|it| it.stop_reason) {
-            Some(reason) => format!("node {node} stopped because {reason}"),
-            None => format!("node {node} crashed"),
+            Some(reason) => format!("{node} stopped because {reason}"),
+            None => format!("{node} crashed"),
         },
         (Kind::Recover(_), Some(FaultKind::Crash { disk: DiskAfterCrash::Lost, .. })) => {
-            format!("node {node} restarted with an empty disk")
+            format!("{node} restarted with an empty disk")
         }
-        (Kind::Recover(_), _) => format!("node {node} restarted with only its persisted state"),
+        (Kind::Recover(_), _) => format!("{node} restarted with only its persisted state"),
         (Kind::Absent(_), Some(FaultKind::Join { .. })) => {
-            format!("node {node} had not joined yet")
+            format!("{node} had not joined yet")
         }
-        (Kind::Absent(_), _) => format!("node {node} left the cluster"),
-        (Kind::Join(_), _) => format!("node {node} joined the cluster"),
+        (Kind::Absent(_), _) => format!("{node} left the cluster"),
+        (Kind::Join(_), _) => format!("{node} joined the cluster"),
         (Kind::FaultEnd(_), _) if is_partition => "the partition healed".to_owned(),
         (Kind::FaultEnd(_), Some(FaultKind::Degrade { .. })) => {
-            format!("the channels from node {node} returned to normal")
+            format!("the channels from {node} returned to normal")
         }
         (_, Some(FaultKind::Degrade { .. })) => format!(
-            "the network began to affect the messages of node {node}: {}",
+            "the network began to affect the messages of {node}: {}",
             wording.map_or(name, |it| it.action)
         ),
-        (Kind::FaultEnd(_), Some(FaultKind::Pause { .. })) => format!("node {node} resumed"),
-        (Kind::FaultEnd(_), _) => format!("the {name} fault on node {node} ended"),
+        (Kind::FaultEnd(_), Some(FaultKind::Pause { .. })) => format!("{node} resumed"),
+        (Kind::FaultEnd(_), _) => format!("the {name} fault on {node} ended"),
         _ if is_partition && event.node != NodeId::ALL => {
-            format!("node {node} was partitioned from the others")
+            format!("{node} was partitioned from the others")
         }
         _ if is_partition => {
             partition(scenario, number).unwrap_or_else(|| "a network partition started".to_owned())
         }
-        (_, Some(FaultKind::Pause { .. })) => format!("node {node} was paused"),
+        (_, Some(FaultKind::Pause { .. })) => format!("{node} was paused"),
         (_, Some(FaultKind::Byzantine { .. })) => deviation(trace, event),
         _ => match wording.and_then(|it| it.clock_change) {
-            Some((clocks, change)) => format!("the {clocks} of node {node} {change}"),
-            None => format!("the {name} fault on node {node} began"),
+            Some((clocks, change)) => format!("the {clocks} of {node} {change}"),
+            None => format!("the {name} fault on {node} began"),
         },
     }
 }
@@ -163,12 +164,12 @@ fn partition(scenario: &Scenario, number: u32) -> Option<String> {
 /// Describes the activation of a Byzantine fault, or the messages of a step in which the node deviated.
 fn deviation(trace: &Trace, event: &TraceEvent) -> String {
     const MESSAGES_MAX: usize = 3;
-    let node = event.node.0;
+    let node = event.node.named();
     let first = trace.events.iter().find(|it| (it.node, it.kind) == (event.node, event.kind));
     let Some(input) =
         trace.get(event.cause).filter(|_| first.is_some_and(|it| it.cause != event.cause))
     else {
-        return format!("node {node} became Byzantine");
+        return format!("{node} became Byzantine");
     };
     let mut sent: Vec<(&str, Vec<NodeId>)> = Vec::new();
     for effect in effects(trace, input) {
@@ -186,9 +187,9 @@ fn deviation(trace: &Trace, event: &TraceEvent) -> String {
     let listed: Vec<String> =
         listed.chain((sent.len() > MESSAGES_MAX).then(|| "and more".to_owned())).collect();
     match listed.is_empty() {
-        true => format!("node {node} deviated from the protocol; in that step, it sent nothing"),
+        true => format!("{node} deviated from the protocol; in that step, it sent nothing"),
         false => format!(
-            "node {node} deviated from the protocol; in that step, it sent {}",
+            "{node} deviated from the protocol; in that step, it sent {}",
             listed.join(", ")
         ),
     }

@@ -12,6 +12,7 @@ mod selection;
 
 use std::collections::BTreeSet;
 
+use crate::run::policy::Policy;
 use engine::trace::causes::causal_chain;
 use engine::trace::{Trace, TraceEvent, TraceEventKind as Kind};
 use kernel::id::NodeId;
@@ -36,6 +37,7 @@ const BYTES_PER_EVENT: u64 = 500;
 
 /// Explains each violation and the panic of a run. If the run cannot be repeated, only its own trace is used.
 pub(in crate::run) fn explain(scenario: &Scenario, run: &mut Run, can_repeat: bool) {
+    let _names = scenario.names.enter();
     let violated = (0..run.assertions.len()).filter(|index| run.assertions[*index].is_violation());
     let targets: Vec<Target> = violated
         .map(Target::Assertion)
@@ -57,7 +59,7 @@ pub(in crate::run) fn explain(scenario: &Scenario, run: &mut Run, can_repeat: bo
             }
         };
         steps.dedup_by(|a, b| a.at == b.at && a.text == b.text && a.cause == b.cause);
-        steps.iter_mut().for_each(|it| it.text = scenario.names.substitute(&it.text));
+
         if let Target::Assertion(index) = target {
             (run.assertions[index].explanation, run.assertions[index].causes) = (steps, causes);
         } else if let Some(panicked) = &mut run.panicked {
@@ -163,7 +165,7 @@ impl Explainer<'_> {
             } else {
                 alternatives
                     .push(ExplanationStep::note(format!("{phrase}, {}", self.outcome(&other))));
-                if scenario.protocol.entry.info.is_black_box {
+                if !Policy::of(scenario).shows_messages {
                     continue;
                 }
                 let other = other.trace.unwrap_or_default();
@@ -203,7 +205,7 @@ impl Explainer<'_> {
         steps.extend(self.summarize(&reduced, &trace, &focus).map(ExplanationStep::note));
         steps.extend(target.result(&reduced).into_iter().flat_map(|it| it.explanation.clone()));
         steps.extend(alternatives);
-        if scenario.protocol.entry.info.is_black_box {
+        if !Policy::of(scenario).shows_messages {
             steps.push(ExplanationStep::note(
                 "`stormglass trace --kinds log` prints the nodes' logs",
             ));
@@ -370,7 +372,7 @@ impl Explainer<'_> {
     }
 
     fn describe_events(&self, trace: &Trace, mut selection: Selection<'_>) -> Vec<ExplanationStep> {
-        if !self.scenario.protocol.entry.info.is_black_box {
+        if Policy::of(self.scenario).shows_messages {
             selection.add_history();
         }
         let step = |(id, count): (u64, usize)| {
@@ -440,7 +442,9 @@ impl Explainer<'_> {
     }
 
     fn explain_by_port(&self, run: &Run, causes: &Causes) -> Vec<ExplanationStep> {
-        let Target::Assertion(index) = self.target else {
+        let (Target::Assertion(index), Some(false)) =
+            (self.target, self.target.result(run).map(|it| it.outlasts_run))
+        else {
             return Vec::new();
         };
         let assertion = self
@@ -495,8 +499,8 @@ impl Explainer<'_> {
         // A program also receives messages from its clients, which the trace does not show as messages.
         (focus.is_liveness()
             && !unreached.is_empty()
-            && self.scenario.protocol.hosting.program.is_none())
-        .then(|| format!("no message was ever sent to {}", node_list(&unreached)))
+            && Policy::of(self.scenario).has_state_machines)
+            .then(|| format!("no message was ever sent to {}", node_list(&unreached)))
     }
 }
 

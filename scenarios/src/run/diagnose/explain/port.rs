@@ -1,7 +1,6 @@
 //! Lets a port explain the violated bounds on its metrics. The run is repeated without a trace, so its length does
 //! not matter.
 
-use kernel::id::NodeId;
 use kernel::port_spec::ViolatedBound;
 use kernel::time::Moment;
 
@@ -23,9 +22,7 @@ pub(super) fn explain(
     observe(scenario, &variation, |observations| {
         let mut explainer = explainer()?;
         observations.for_each(|it| explainer.observe(&it));
-        explainer.finish(&|NodeId(node)| {
-            scenario.names.name_of(node).unwrap_or_else(|| format!("node {node}"))
-        })
+        explainer.finish(&|node| node.named().to_string())
     })
 }
 

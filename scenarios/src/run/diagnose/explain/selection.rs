@@ -4,6 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::run::policy::Policy;
 use engine::trace::causes::causal_chain;
 use engine::trace::{Trace, TraceEvent, TraceEventKind as Kind};
 use kernel::id::NodeId;
@@ -152,7 +153,7 @@ impl<'a> Selection<'a> {
             events: BTreeMap::new(),
             counted_by: BTreeMap::new(),
         };
-        if scenario.protocol.entry.info.is_black_box {
+        if !Policy::of(scenario).shows_messages {
             selection.add_visible_events();
             return selection;
         }

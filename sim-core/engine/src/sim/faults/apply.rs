@@ -14,13 +14,20 @@ use crate::sim::schedule::ScheduledEvent;
 use crate::trace::TraceEventKind;
 
 impl AnyEngine<'_> {
-    /// Schedules a phase of a fault. Phases after the time limit are skipped, because they would only keep the run from
-    /// becoming quiescent.
+    /// Schedules a phase of a fault. A phase after the time limit does not keep the run from becoming quiescent, and is
+    /// skipped unless the run can be resumed until then.
     pub(super) fn schedule_fault_phase(&mut self, phase: Phase, at: SimTime) {
-        if at.as_nanos() <= self.limits.max_time.as_nanos() {
-            self.faults.scheduled_flaps += usize::from(matches!(phase, Phase::Flap(_)));
-            self.scheduler.push(at, NodeId(0), ScheduledEvent::Fault(phase.encode()));
+        let (time, flaps) = (at.since(SimTime::ZERO), usize::from(matches!(phase, Phase::Flap(_))));
+        if time <= self.limits.max_time {
+            self.faults.scheduled_flaps += flaps;
+        } else if time <= self.limits.horizon {
+            self.faults.late_phases += 1;
+            self.faults.late_flaps += flaps;
+        } else {
+            self.faults.outlasts_horizon = true;
+            return;
         }
+        self.scheduler.push(at, NodeId(0), ScheduledEvent::Fault(phase.encode()));
     }
 
     pub(crate) fn begin_initial_faults(&mut self) {
@@ -83,13 +90,6 @@ impl AnyEngine<'_> {
     fn begin_fault(&mut self, index: u32, cause: u64) {
         let Fault { number, action, duration: fault_duration, trigger } =
             self.faults.definitions[index as usize].clone();
-        let is_draining = self
-            .limits
-            .drain_from
-            .is_some_and(|at| self.scheduler.now() >= SimTime::ZERO.after(at));
-        if is_draining && !matches!(action, Action::Join(_)) {
-            return;
-        }
         let marked_node = match &action {
             Action::Targeted { mark, .. } => self.faults.mark_targets.get(mark).copied().flatten(),
             _ => None,
@@ -130,6 +130,8 @@ impl AnyEngine<'_> {
                 }
                 if let Some(at) = end.filter(|_| has_begun) {
                     self.emit_output(|| Output::RestartScheduled { node, at, disk_lost });
+                    self.cluster
+                        .observe(self.position(), ErasedObservation::RestartScheduled(node));
                 }
                 has_begun
             }

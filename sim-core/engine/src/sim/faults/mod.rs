@@ -63,6 +63,11 @@ pub(crate) struct Faults {
     partitions: Vec<(u32, bool)>,
     /// Number of scheduled flaps. They do not prevent quiescence.
     scheduled_flaps: usize,
+    /// Number of phases that are scheduled after the time limit, and the flaps among them.
+    late_phases: usize,
+    late_flaps: usize,
+    /// Whether a phase was skipped, because the run cannot be resumed until then.
+    outlasts_horizon: bool,
     /// The end of the last fault or unstable period.
     last_repair: Option<FaultRepair>,
     /// Temporary faults that have begun but have not had an effect yet, by fault number. Each one suspends deadlines at
@@ -103,6 +108,9 @@ impl Faults {
             triggers: Triggers::default(),
             partitions: Vec::new(),
             scheduled_flaps: 0,
+            late_phases: 0,
+            late_flaps: 0,
+            outlasts_horizon: false,
             last_repair: None,
             dormant_faults: BTreeMap::new(),
             disruptions: gst
@@ -194,6 +202,24 @@ impl Faults {
         self.partitions.clear();
         self.dormant_faults.clear();
         (self.scheduled_flaps, self.outlasts_run) = (0, false);
+        (self.late_phases, self.late_flaps) = (0, 0);
+    }
+
+    /// Returns the number of phases that are scheduled after the time limit.
+    #[inline]
+    pub(crate) const fn late_phases(&self) -> usize {
+        self.late_phases
+    }
+
+    /// Returns whether a phase was skipped, because the run cannot be resumed until then.
+    pub(crate) const fn outlasts_horizon(&self) -> bool {
+        self.outlasts_horizon
+    }
+
+    /// Makes the phases after the time limit part of the run.
+    pub(crate) fn extend_to_horizon(&mut self) {
+        self.scheduled_flaps += std::mem::take(&mut self.late_flaps);
+        (self.late_phases, self.outlasts_run) = (0, false);
     }
 
     /// Returns whether any fault selects its target by a mark.

@@ -1,0 +1,18 @@
+//! The locations of top-level fields, for diagnostics after parsing.
+
+use crate::syntax::source_span::SourceSpan;
+
+/// The source locations of selected scenario fields. `None` means that the field was omitted.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct FieldSpans {
+    /// The location of `protocol` or of its override.
+    pub protocol: Option<SourceSpan>,
+    /// The location of `network.loss`.
+    pub loss: Option<SourceSpan>,
+    /// The location of `network.duplicate`.
+    pub duplicate: Option<SourceSpan>,
+    /// The location of `network.corrupt`.
+    pub corrupt: Option<SourceSpan>,
+    /// The location of `interleaving`.
+    pub interleaving: Option<SourceSpan>,
+}

@@ -1,0 +1,31 @@
+//! The ways in which a search and its shrinking depend on the kind of nodes.
+
+use crate::format::Scenario;
+use crate::registry::NodeKind;
+
+/// The policy for one kind of nodes.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Policy {
+    /// Whether the nodes are processes. Their runs are expensive, can have inputs that the simulation does not control, and have
+    /// timers of a runtime, which reveal no time scale.
+    pub(super) has_processes: bool,
+    /// Whether faults are injected at random times, and only faults are shrunk. The messages of such nodes are opaque, and any other
+    /// change alters the timing of the whole run.
+    pub(super) uses_only_timed_faults: bool,
+    /// Whether an explicit list of deliveries is abandoned if it stays long. The ticks of third-party code cannot be removed, so
+    /// neither can most of its heartbeats, and the faults are then a better description of the failure.
+    pub(super) limits_delivery_lists: bool,
+}
+
+impl Policy {
+    pub(super) const fn of(scenario: &Scenario) -> Policy {
+        let (has_processes, uses_only_timed_faults, limits_delivery_lists) =
+            match scenario.protocol.nodes {
+                NodeKind::Native => (false, false, false),
+                NodeKind::Hosted => (false, false, true),
+                NodeKind::Program | NodeKind::RealTime => (true, false, true),
+                NodeKind::BlackBox => (true, true, true),
+            };
+        Policy { has_processes, uses_only_timed_faults, limits_delivery_lists }
+    }
+}

@@ -1,0 +1,325 @@
+//! The table of operations, which supplies the latencies and ratios of a port.
+
+use std::collections::btree_map::Entry;
+use std::collections::{BTreeMap, VecDeque};
+use std::iter::once;
+
+use super::{MeasuredValue, Measurement, Moment, Observation, RunEnd};
+use crate::histogram::Histogram;
+use crate::id::NodeId;
+use crate::port::Port;
+use crate::time::{SimDuration, SimTime};
+
+/// A table of operations with the key `K` and `N` metrics.
+///
+/// It has one row for each open operation, and the totals of the ended ones for each time window. An operation belongs to the
+/// window in which it started. A run continues after its stop time while operations are open, and an assertion is decided only
+/// if those that stay open cannot change its result.
+///
+/// ```
+/// use kernel::id::NodeId;
+/// use kernel::property::{Moment, Operations, Sample};
+/// use kernel::time::SimTime;
+///
+/// let mut calls = Operations::<&str>::default();
+/// calls.start("a", NodeId(0), SimTime::ZERO);
+/// let now = Moment { at: SimTime::from_nanos(5), event: 2 };
+/// assert!(calls.end(&"a", now, [Sample::Elapsed]));
+/// assert!(!calls.end(&"a", now, [Sample::Elapsed]), "a repeated report changes nothing");
+/// ```
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct Operations<K, const N: usize = 1> {
+    /// The oldest open operation with each key, and any later ones.
+    open: BTreeMap<K, (Row, VecDeque<Row>)>,
+    /// The start and the totals of each window, in ascending order. The first window starts at time zero.
+    windows: Vec<(SimTime, [Totals; N])>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+struct Row {
+    client: Option<NodeId>,
+    start: SimTime,
+}
+
+/// The contribution of an ended operation to one metric.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Sample {
+    /// The metric does not apply to the operation.
+    None,
+    /// The operation has no duration, because it failed. Reports state the number of such operations.
+    Failed,
+    /// The time from the start of the operation to its end.
+    Elapsed,
+    /// The duration of a part of the operation.
+    Duration(SimDuration),
+    /// The increments of a ratio's numerator and denominator.
+    Ratio(u64, u64),
+}
+
+impl Sample {
+    /// Returns the sample of one operation for a mean or, given a `bool`, for a fraction.
+    pub fn of(value: impl Into<u64>) -> Sample {
+        Sample::Ratio(value.into(), 1)
+    }
+}
+
+/// The kind of a metric of [`Operations`], which determines the effect of operations that have not ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum Column {
+    /// The duration of whole operations. An open operation takes at least its current age.
+    Latency,
+    /// The duration of a part of each operation.
+    Durations,
+    /// The fraction of the operations that succeeded. The outcome is unknown if the client has crashed.
+    SuccessRatio,
+    /// Any other fraction or mean over the ended operations.
+    Ratio,
+    /// A fraction of all operations, in which an open one has this value until it ends. In an idle system, it never does.
+    Provisional(bool),
+}
+
+/// The operations of one metric that started in one time window.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+pub struct Totals {
+    /// The samples of a duration.
+    pub durations: Histogram,
+    /// The numerator and denominator of a ratio over the ended operations.
+    pub ratio: (u64, u64),
+    /// The number of operations with [`Sample::Failed`].
+    pub failed: u64,
+    /// The number of open operations.
+    pub open: u64,
+    /// A lower bound on the durations of the open operations, if there are any.
+    pub min_open: Option<SimDuration>,
+    /// The value of each open operation in a [`Column::Provisional`].
+    pub provisional: Option<bool>,
+    /// The ages of the operations at the time when their clients crashed.
+    pub abandoned: Histogram,
+}
+
+impl Totals {
+    /// Returns the totals of several windows.
+    pub fn sum<'a>(windows: impl IntoIterator<Item = &'a Totals>) -> Totals {
+        windows.into_iter().fold(Totals::default(), |sum, it| Totals {
+            durations: it.durations.merged(&sum.durations),
+            ratio: (sum.ratio.0.saturating_add(it.ratio.0), sum.ratio.1.saturating_add(it.ratio.1)),
+            failed: sum.failed + it.failed,
+            open: sum.open + it.open,
+            min_open: sum.min_open.into_iter().chain(it.min_open).min(),
+            provisional: sum.provisional.or(it.provisional),
+            abandoned: it.abandoned.merged(&sum.abandoned),
+        })
+    }
+
+    /// Returns the ratio, including any provisional values.
+    #[must_use]
+    pub fn current_ratio(&self) -> (u64, u64) {
+        let (numerator, denominator) = self.ratio;
+        self.provisional.map_or(self.ratio, |value| {
+            (numerator + self.open * u64::from(value), denominator + self.open)
+        })
+    }
+
+    #[inline]
+    fn add(&mut self, start: SimTime, end: Moment, sample: Sample) {
+        match sample {
+            Sample::None => (),
+            Sample::Failed => self.failed += 1,
+            Sample::Elapsed => self.durations.add(start.min(end.at), end),
+            Sample::Duration(duration) => {
+                // A histogram records intervals, and a node with a fast clock can measure more than the run so far.
+                let since = end.at.as_nanos().saturating_sub(duration.as_nanos());
+                let since = SimTime::from_nanos(since);
+                self.durations.add(since, Moment { at: since.after(duration), ..end });
+            }
+            Sample::Ratio(numerator, denominator) => {
+                self.ratio = (self.ratio.0.saturating_add(numerator), self.ratio.1 + denominator);
+            }
+        }
+    }
+
+    fn add_open(&mut self, column: Column, start: SimTime, end: &RunEnd) {
+        let age = match column {
+            Column::Provisional(value) if end.idle_since.is_some() => {
+                self.ratio = (self.ratio.0 + u64::from(value), self.ratio.1 + 1);
+                return;
+            }
+            Column::Provisional(value) => {
+                self.provisional = Some(value);
+                SimDuration::ZERO
+            }
+            Column::Latency => end.at.since(start.min(end.at)),
+            _ => SimDuration::ZERO,
+        };
+        self.open += 1;
+        self.min_open = Some(self.min_open.map_or(age, |it| it.min(age)));
+    }
+}
+
+impl<K, const N: usize> Default for Operations<K, N> {
+    fn default() -> Self {
+        let windows = vec![(SimTime::ZERO, std::array::from_fn(|_| Totals::default()))];
+        Operations { open: BTreeMap::new(), windows }
+    }
+}
+
+impl<K: Ord, const N: usize> Operations<K, N> {
+    /// Processes the windows and faults of the run. Call it for every observation.
+    ///
+    /// A crash abandons the operations of that client. Those of a Byzantine or excluded client are discarded.
+    pub fn observe<P: Port>(&mut self, moment: Moment, observation: &Observation<'_, P>) {
+        match *observation {
+            Observation::WindowStart(at) => {
+                if let Err(index) = self.windows.binary_search_by_key(&at, |it| it.0) {
+                    self.windows.insert(index, (at, std::array::from_fn(|_| Totals::default())));
+                }
+            }
+            Observation::Crashed(node) => self.abandon(node, moment),
+            Observation::Byzantine(node) | Observation::Excluded(node) => {
+                self.remove_client(node);
+            }
+            _ => (),
+        }
+    }
+
+    /// Abandons the open operations of a client that has lost them.
+    pub fn abandon(&mut self, client: NodeId, moment: Moment) {
+        for start in self.remove_client(client) {
+            window(&mut self.windows, start)
+                .iter_mut()
+                .for_each(|it| it.abandoned.add(start, moment));
+        }
+    }
+
+    /// Removes the open operations of a client, and returns their starts.
+    fn remove_client(&mut self, client: NodeId) -> Vec<SimTime> {
+        let mut removed = Vec::new();
+        self.open.retain(|_, (oldest, later)| {
+            let (own, others): (VecDeque<Row>, _) =
+                once(*oldest).chain(later.drain(..)).partition(|it| it.client == Some(client));
+            removed.extend(own.iter().map(|it| it.start));
+            *later = others;
+            later.pop_front().map(|next| *oldest = next).is_some()
+        });
+        removed
+    }
+
+    /// Starts an operation, unless one with this key is open. `client` is `None` if no crash can end the operation.
+    pub fn start(&mut self, key: K, client: impl Into<Option<NodeId>>, at: SimTime) {
+        self.open.entry(key).or_insert((Row { client: client.into(), start: at }, VecDeque::new()));
+    }
+
+    /// Starts an operation, even if others with this key are open. They end in the order in which they started.
+    pub fn start_another(&mut self, key: K, client: impl Into<Option<NodeId>>, at: SimTime) {
+        let row = Row { client: client.into(), start: at };
+        match self.open.entry(key) {
+            Entry::Vacant(entry) => _ = entry.insert((row, VecDeque::new())),
+            Entry::Occupied(entry) => entry.into_mut().1.push_back(row),
+        }
+    }
+
+    /// Ends an operation with one sample for each metric. Returns whether it was open.
+    pub fn end(&mut self, key: &K, moment: Moment, samples: [Sample; N]) -> bool {
+        self.cancel(key).map(|start| self.record(start, moment, samples)).is_some()
+    }
+
+    /// Removes an open operation without a sample, and returns its start.
+    pub fn cancel(&mut self, key: &K) -> Option<SimTime> {
+        let (key, (oldest, mut later)) = self.open.remove_entry(key)?;
+        if let Some(next) = later.pop_front() {
+            self.open.insert(key, (next, later));
+        }
+        Some(oldest.start)
+    }
+
+    /// Adds the samples of an operation that the caller has tracked itself.
+    #[inline]
+    pub fn record(&mut self, start: SimTime, end: Moment, samples: [Sample; N]) {
+        for (totals, sample) in window(&mut self.windows, start).iter_mut().zip(samples) {
+            totals.add(start, end, sample);
+        }
+    }
+
+    /// Returns the start of an open operation.
+    #[must_use]
+    pub fn start_of(&self, key: &K) -> Option<SimTime> {
+        self.open.get(key).map(|(oldest, _)| oldest.start)
+    }
+
+    /// Returns the number of keys with an open operation.
+    #[must_use]
+    pub fn open_count(&self) -> usize {
+        self.open.len()
+    }
+
+    /// Returns the totals of the ended operations for each metric.
+    #[must_use]
+    pub fn totals(&self) -> [Totals; N] {
+        std::array::from_fn(|index| Totals::sum(self.windows.iter().map(|it| &it.1[index])))
+    }
+
+    /// Returns the measurements of the metrics, given their names and kinds. `also_open` has the start of each open
+    /// operation that the caller tracks itself.
+    pub fn measure(
+        &self,
+        columns: [(&'static str, Column); N],
+        also_open: impl IntoIterator<Item = SimTime>,
+        end: &RunEnd,
+    ) -> Vec<Measurement> {
+        let mut windows = self.windows.clone();
+        let rows = self.open.values().flat_map(|(oldest, later)| once(oldest).chain(later));
+        for start in rows.map(|it| it.start).chain(also_open) {
+            for (totals, (_, column)) in window(&mut windows, start).iter_mut().zip(columns) {
+                totals.add_open(column, start, end);
+            }
+        }
+        let mut measurements = Vec::new();
+        for (index, (name, column)) in columns.into_iter().enumerate() {
+            let of_column =
+                windows.iter_mut().map(|(at, all)| (*at, std::mem::take(&mut all[index])));
+            measurements.extend(measure_column(name, column, of_column.collect()));
+        }
+        measurements
+    }
+}
+
+/// Returns the totals of the window that contains `start`.
+fn window<T>(windows: &mut [(SimTime, T)], start: SimTime) -> &mut T {
+    &mut windows[windows.partition_point(|it| it.0 <= start) - 1].1
+}
+
+/// Returns the value of a metric so far, if it has one, and its totals by window.
+fn measure_column(
+    name: &'static str,
+    column: Column,
+    mut windows: Vec<(SimTime, Totals)>,
+) -> impl Iterator<Item = Measurement> {
+    if !matches!(column, Column::Latency | Column::SuccessRatio) {
+        windows.iter_mut().for_each(|it| it.1.abandoned = Histogram::new());
+    }
+    let sum = Totals::sum(windows.iter().map(|it| &it.1));
+    let (numerator, denominator) = sum.current_ratio();
+    let so_far = match column {
+        Column::Latency | Column::Durations => {
+            Some(Measurement { name, value: MeasuredValue::Durations(sum.durations) })
+        }
+        _ => Measurement::ratio(name, numerator, denominator),
+    };
+    so_far.into_iter().chain([Measurement { name, value: MeasuredValue::Windows(windows) }])
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn equal_keys_end_in_order_and_a_crash_abandons_only_its_client() {
+        let (mut table, at) = (Operations::<char>::default(), SimTime::from_nanos);
+        for (start, client) in [(1, 0), (2, 1), (3, 0), (4, 1)] {
+            table.start_another('a', NodeId(client), at(start));
+        }
+        table.abandon(NodeId(0), Moment { at: at(5), event: 1 });
+        assert_eq!([(); 3].map(|()| table.cancel(&'a')), [Some(at(2)), Some(at(4)), None]);
+        assert_eq!(table.totals()[0].abandoned.count(), 2);
+    }
+}
