@@ -27,6 +27,10 @@ const EVIDENCE: &str =
     "the output only creates obligations or is evidence, so omitting it violates nothing";
 const TELEMETRY: &str = "the output is a measurement by the simulator's own model of a service";
 
+const NEW_SAMPLE: &str = "each report is a new sample of the clock";
+/// The reasons that excuse every mutation. Any other reason excuses only some, so the test requires a detected one too.
+const UNCONDITIONAL: [&str; 4] = [KEYED_FACT, EVIDENCE, TELEMETRY, NEW_SAMPLE];
+
 /// The port, the kinds of output, the mutation, and the reason why no property needs to detect it.
 const UNDETECTED: &[(&str, &[&str], Mutation, &str)] = &[
     ("crdt", &["ReplicaView"], Duplicate, KEYED_FACT),
@@ -53,7 +57,7 @@ const UNDETECTED: &[(&str, &[&str], Mutation, &str)] = &[
     ("saga", &["Started", "Finished", "Rejected"], Duplicate, KEYED_FACT),
     ("services", &["Capacity", "Peak"], Duplicate, KEYED_FACT),
     ("snapshot", &["Completed", "Received", "Recorded"], Duplicate, KEYED_FACT),
-    ("clock sync", &["Synchronized"], Duplicate, "each report is a new sample of the clock"),
+    ("clock sync", &["Synchronized"], Duplicate, NEW_SAMPLE),
     ("link", &["Arrival"], Duplicate, "fair-loss and stubborn links may duplicate"),
     ("messaging", &["Read"], Duplicate, "a broker may report a stored result again"),
     (
@@ -141,6 +145,7 @@ fn measure(case: &Case<'_>, history: &[RecordedObservation]) -> Vec<MeasuredValu
 fn a_duplicated_or_dropped_output_is_detected() {
     let (mut per_protocol, mut ports) = (BTreeMap::<&str, usize>::new(), BTreeSet::new());
     let (mut failures, mut used) = (BTreeMap::new(), BTreeSet::new());
+    let mut detected = BTreeSet::new();
     for path in files() {
         for base in small_scenarios(&mut Sources::new(), path) {
             let count = per_protocol.entry(base.protocol.entry.info.name).or_default();
@@ -207,6 +212,7 @@ fn a_duplicated_or_dropped_output_is_detected() {
                         reason => is_detected || reason.is_some(),
                     };
                     used.extend(listed.filter(|_| !is_detected));
+                    detected.extend(is_detected.then(|| (port, kind.clone(), mutation)));
                     if !is_as_listed {
                         failures
                             .entry((port, kind, mutation))
@@ -222,6 +228,13 @@ fn a_duplicated_or_dropped_output_is_detected() {
     let unused: Vec<_> =
         (0..UNDETECTED.len()).filter(|it| !used.contains(it)).map(|it| UNDETECTED[it]).collect();
     assert!(unused.is_empty(), "these are always detected: {unused:?}");
+    for (port, kinds, mutation, _) in UNDETECTED.iter().filter(|it| !UNCONDITIONAL.contains(&it.3))
+    {
+        for kind in *kinds {
+            let case = (*port, (*kind).to_owned(), *mutation);
+            assert!(detected.contains(&case), "never detected: {case:?}");
+        }
+    }
     let builtin = builtin_registry().entries().iter().map(|it| reference_for(&it.properties).port);
     let untested: BTreeSet<_> = builtin.filter(|it| !ports.contains(it)).collect();
     assert!(untested.is_empty(), "{untested:?}");
