@@ -370,8 +370,9 @@ fn a_saved_failure_passes_after_a_fix_of_the_system_or_the_bound() {
         search,
         &[("10ms", "9s", true), ("20ms", "2ms", false), ("10ms", "11ms", false)],
     );
+    // An earlier assertion on the same property holds, and must not replace the edited one.
     let twins = deadline
-        .replace("\"deliveries == 5\"", "\"for nodes [0]: eventually agreement within 1s\"");
+        .replace("expect: [", r#"expect: ["for nodes [0]: eventually agreement within 1s", "#);
     assert_edits(&twins, search, &[("10ms", "5ms", false)]);
     let links = r#"(name: "s", nodes: 3, protocol: BestEffortMulticast, links: Assumed(Reliable), network: (latency: "20ms"),
         workload: [(at: "1ms", node: 0, do: Multicast("a"))], expect: ["messages >= 3"])"#;
