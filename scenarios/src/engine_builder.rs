@@ -38,6 +38,8 @@ pub struct Experiment {
     pub links: Links,
     /// Whether a message can reach the protocol more than once.
     pub may_duplicate: bool,
+    /// The position of the settings in `ProtocolSpec::doubled_capacities` that replace those of the scenario.
+    pub doubled_capacity: Option<usize>,
     /// The keyring of each node.
     pub keys: Keys,
     /// The workload. Jobs refer to the protocol's operations by index.

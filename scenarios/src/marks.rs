@@ -8,8 +8,13 @@ pub(crate) const UNSYNCED_WRITES_LOST: &str = "unsynced_writes_lost";
 use crate::format::Scenario;
 use crate::run::Run;
 
-/// The marks that can occur with any protocol.
-pub const COMMON: &[MarkInfo] = &[
+/// Returns the marks that can occur with any protocol.
+pub fn common() -> impl Iterator<Item = &'static MarkInfo> + Clone {
+    LINKS.iter().chain(FAULTS)
+}
+
+/// The marks of the link and routing layers.
+pub(crate) const LINKS: &[MarkInfo] = &[
     mark("link_retransmitted", "a link retransmitted a message"),
     mark("link_duplicate_dropped", "a link received a duplicate of a delivered message"),
     mark(
@@ -64,6 +69,10 @@ pub const COMMON: &[MarkInfo] = &[
         "a flooded message arrived with a TTL of 0, which no correct node sends",
     ),
     mark("routing_mode_mismatch", "a frame arrived that uses a different routing mode"),
+];
+
+/// The marks that faults emit.
+const FAULTS: &[MarkInfo] = &[
     mark("byzantine_silent", "a Byzantine node withheld a message"),
     mark("byzantine_equivocated", "a Byzantine node equivocated"),
     mark("byzantine_mutated", "a Byzantine node tampered with a message"),
@@ -72,7 +81,22 @@ pub const COMMON: &[MarkInfo] = &[
     mark(UNSYNCED_WRITES_LOST, "a crash lost or tore file writes that were not synced"),
 ];
 
-/// The marks of [`COMMON`] at which a link differs from real ones or from its guarantee.
+/// The marks at which a link has given up on a message or discarded it, so that it may break its guarantee.
+pub(crate) const LINK_FAILURES: [&str; 11] = [
+    "link_retries_exhausted",
+    "link_backlog_full",
+    "link_stale_incarnation",
+    "link_redelivered",
+    "fifo_other_stream",
+    "fifo_buffer_full",
+    "tcp_reset",
+    "tcp_refused",
+    "tcp_timed_out",
+    "tcp_ports_exhausted",
+    "no_key",
+];
+
+/// The marks of [`LINKS`] at which a link differs from real ones or from its guarantee.
 const LIMITS: [&str; 4] =
     ["link_backlog_full", "tcp_congestion", "tcp_timed_out", "tcp_window_limited"];
 
@@ -86,7 +110,7 @@ pub fn limits(scenario: &Scenario, run: &Run) -> Vec<&'static str> {
         .filter(|it| run.metrics.marks.contains_key(*it));
     occurred
         .filter_map(|name| {
-            Some(COMMON.iter().chain(entry.marks).find(|it| it.name == *name)?.description)
+            Some(common().chain(entry.marks).find(|it| it.name == *name)?.description)
         })
         .chain(scenario.workload.iter().any(|it| it.repeats_payload).then_some(EQUAL_PAYLOADS))
         .collect()

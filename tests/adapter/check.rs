@@ -45,7 +45,7 @@ fn failure_is_minimized_explained_and_kept_as_a_regression_test() {
     let message = panic_message(|| check(&directory).seeds(20000).assert_passes());
     for expected in [
         "// Minimized scenario that violates: uniform_agreement",
-        "wrote to disk: write ",
+        "writes 16 bytes to file 0",
         "writes that were not synced",
     ] {
         assert!(message.contains(expected), "{message}");

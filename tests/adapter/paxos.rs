@@ -120,7 +120,10 @@ impl Acceptor {
 }
 
 impl ProtocolSpec for AsyncPaxos {
-    const INFO: ProtocolInfo = ProtocolInfo::new("AsyncPaxos", "Paxos as async code");
+    const INFO: ProtocolInfo = ProtocolInfo {
+        fault_model: FaultModel::CrashRecovery,
+        ..ProtocolInfo::new("AsyncPaxos", "Paxos as async code")
+    };
     type Port = Consensus<Text, Uniform>;
     type Message = Packet<Async<Self>>;
     type Links = FairLoss;

@@ -4,7 +4,9 @@ use std::ops::ControlFlow;
 
 use builtin::builtin_registry;
 use scenarios::format::{FaultFamily, Scenario, Sources};
-use scenarios::search::{Chaos, Failure, ScenarioLoader, Search, SearchSeeds, shrink};
+use scenarios::search::{
+    Chaos, Failure, ScenarioLoader, Search, SearchSeeds, ShrinkOptions, shrink,
+};
 
 use crate::golden::{library_dir, run_unexplained};
 use crate::library::with_seed;
@@ -46,7 +48,7 @@ fn minimized_message_count(bug: &str, property: &str) -> u64 {
         first_failure(loader, &scenario, &families, 10_000, filter).expect(bug);
     // The hand-minimized scenario may use other classes of fault than the first failing run.
     let failure = Failure::new(&failure.property, failure.kind);
-    shrink(loader, &failing_scenario, &failure, 10_000, &never_cancel).deliveries
+    shrink(loader, &failing_scenario, &failure, ShrinkOptions::default(), &never_cancel).deliveries
 }
 
 /// Asserts that each shrunk failure has at most 25% more messages than the hand-minimized one. Each pair holds a bug

@@ -1,7 +1,10 @@
-//! Explanations of violations list the contributing causes and nothing else.
+//! Explanations list the causes of a violation and nothing else, and omit no step that leads to it.
 
 use builtin::builtin_registry;
-use scenarios::run::{Cause, Minimality, Occurrence, Run, RunOptions, run, run_with_only};
+use engine::trace::TraceEventKind as Kind;
+use scenarios::run::{
+    Cause, Minimality, Occurrence, Run, RunOptions, evaluate, run, run_with_only,
+};
 
 use crate::golden::library_runs;
 
@@ -245,7 +248,7 @@ fn explains_early_violation_in_long_run() {
     assert_eq!(explain(&fields("1MiB", safety)), full_explanation);
     let explanation = explain(&fields("1MiB", "virtual_time < 1s"));
     assert!(
-        explanation.iter().any(|it| it.starts_with("the steps are incomplete: ")),
+        explanation.iter().any(|it| it.starts_with("the steps are omitted: ")),
         "{explanation:#?}"
     );
 }
@@ -314,7 +317,7 @@ fn explains_uncommitted_command_by_membership_change() {
         expect: ["eventually no_lost_command within 1s"]"#,
     )
     .join("\n");
-    assert!(explanation.contains("appended a membership change"), "{explanation}");
+    assert!(explanation.contains("request Remove"), "{explanation}");
 }
 
 #[test]
@@ -397,17 +400,6 @@ fn cited_causes_are_sufficient_and_not_redundant(max_events: u64) {
 }
 
 #[test]
-fn shows_an_unneeded_crash_that_the_affected_operation_triggered() {
-    let steps = explain(
-        r#"nodes: 3, protocol: Queue, faults: [Crash(node: 1, when: Mark("processing_failed", 1))],
-        workload: [(at: "0s", node: 2, do: Publish(poison: true))],
-        expect: ["eventually no_lost_message within 100ms"], stop: (at: "200ms", when: Never)"#,
-    );
-    assert_eq!(steps[0], "the failure needs no fault");
-    assert!(steps[2].contains("node 1 crashed"), "{steps:#?}");
-}
-
-#[test]
 fn a_missed_quorum_is_explained_by_a_withheld_message() {
     for seed in 0..10 {
         let steps = explain(&format!(
@@ -417,42 +409,157 @@ fn a_missed_quorum_is_explained_by_a_withheld_message() {
             workload: [(at: "1ms", node: 0, do: Multicast("yes"))],
             expect: ["eventually totality within 1s"]"#
         ));
-        let difference = steps.iter().find(|it| it.contains("not in the failing run"));
-        assert!(difference.is_some_and(|it| it.contains("node 0")), "{steps:#?}");
+        let withheld = steps.iter().find(|it| it.contains("marks byzantine_silent"));
+        assert!(withheld.is_some_and(|it| it.contains("n0  request")), "{steps:#?}");
+    }
+}
+
+/// Compares the rows with the trace, in runs whose only faults are their causes.
+#[test]
+fn every_write_output_and_send_up_to_the_violation_has_a_row() {
+    let mut checked = 0;
+    for tested in library_runs(400).filter(|it| !it.scenario.expect_violation.is_empty()) {
+        let (scenario, name) = (&tested.scenario, &tested.scenario.name);
+        let explained = run(scenario, RunOptions::default());
+        let trace = evaluate(scenario, RunOptions { record_all: true, ..RunOptions::default() })
+            .trace
+            .unwrap();
+        for result in explained
+            .assertions
+            .iter()
+            .filter(|it| it.violating_event().is_some() && !explained.is_explanation_abridged)
+        {
+            let rows = Vec::from_iter(
+                result.explanation.iter().filter(|it| it.at.is_some() && !it.is_nested),
+            );
+            if run_with_only(scenario, &result.causes.as_ref().unwrap().list).fingerprint
+                != explained.fingerprint
+                || result.subject == "confidentiality"
+            {
+                continue;
+            }
+            assert!(
+                rows.last().is_some_and(|it| it.text.ends_with("← violation")),
+                "{name}: {rows:#?}"
+            );
+            let has_frames = !scenario.links.is_assumed()
+                && scenario.links.layer() != Some(scenarios::format::LinkLayerSpec::FairLoss);
+            for event in trace
+                .events
+                .iter()
+                .take_while(|it| it.id <= result.violation.as_ref().unwrap().since.event)
+            {
+                let (verb, text) = match event.kind {
+                    Kind::Persist(text) => ("writes", text),
+                    Kind::Deliver(text) if scenario.protocol_name != "Services" => {
+                        ("outputs", text)
+                    }
+                    Kind::Send { text, .. } if !has_frames => ("sends", text),
+                    _ => continue,
+                };
+                let effect = format!("{verb} {}", trace.string(text).trim_end_matches('…'));
+                let has_row = rows.iter().any(|it| {
+                    it.at <= Some(event.at)
+                        && (it.text.contains(&effect) || it.text.contains(" more"))
+                });
+                assert!(has_row, "{name}: no row has `{effect}`: {rows:#?}");
+            }
+            checked += 1;
+        }
+    }
+    assert!(checked > 40, "{checked}");
+}
+
+#[test]
+fn rows_do_not_depend_on_the_text_of_a_payload() {
+    let rows = |account: &str| {
+        let lines = explain(&format!(
+            r#"nodes: 3, network: (latency: Fixed("5ms")), protocol: RetryRpc(timeout: "50ms", retries: 3, idempotency: Off),
+            workload: [(at: "1ms", node: 1, do: Call(Deposit("ann", 10))), (every: "9ms", from: "1ms", until: "60ms", node: 2, do: Call(Balance("{account}")))],
+            faults: [OneWay(from: 0, to: 1, at: "0s", until: "30ms")], expect: ["always at_most_once_effect"]"#
+        ));
+        lines.join("\n").replace(&format!("\"{account}\""), "account")
+    };
+    assert_eq!(rows("#1.1"), rows("bob"));
+}
+
+/// The same violation on every reliable link has the protocol's messages, none of which is lost.
+#[test]
+fn reliable_links_are_hidden_and_lose_nothing() {
+    for links in ["Assumed(Reliable)", "Reliable", "Fifo", "Authenticated", "Tcp"] {
+        let text = explain(&format!(
+            r#"nodes: 3, protocol: BestEffortMulticast, links: {links}, faults: [Isolate(node: 2, at: "0s")],
+            workload: [(at: "1ms", node: 0, do: Multicast("x"))], expect: ["eventually validity within 1s"], stop: (at: "2s")"#)).join("\n");
+        assert!(text.contains("n2 (delayed"), "{links}: {text}");
+        for word in ["lost", "dropped", "Ack", "Msg", "Syn", "retransmit", "delivered"] {
+            assert!(!text.contains(word), "{links}: {text}");
+        }
     }
 }
 
 #[test]
-fn no_event_is_counted_twice() {
-    let steps = explain(
-        r#"nodes: 2, protocol: EagerMulticast, faults: [Isolate(node: 1, at: "0s")],
-        workload: [(at: "1ms", node: 0, do: Multicast("yes"))],
-        expect: ["eventually agreement within 5s"]"#,
+fn slow_call_shows_all_attempts_and_no_other_call() {
+    let lines = explain(
+        r#"nodes: 3, protocol: RetryRpc(timeout: "20ms", retries: 5), network: (latency: Fixed("1ms")),
+        faults: [Isolate(node: 1, at: "0s", until: "50ms")], expect: ["max(call_latency) < 10ms"],
+        workload: [(at: "1ms", node: 1, do: Call(Read)), (every: "3ms", count: 30, node: 2, do: Call(Read))]"#,
     );
-    let counts = steps.iter().filter(|it| it.contains("retransmitted a message (and"));
-    assert_eq!(counts.count(), 1, "{steps:#?}");
-}
-
-/// Returns the messages and explanations of the violations in a library scenario, one step per line.
-fn explain_library(variant: &str) -> String {
-    let entry = library_runs(10_000).find(|it| it.scenario.name == variant);
-    let scenario = &entry.expect("the variant should exist").scenario;
-    let mut lines = Vec::new();
-    for result in run(scenario, RunOptions::default()).assertions {
-        lines.extend(result.violation.map(|it| it.message));
-        lines.extend(result.explanation.iter().map(ToString::to_string));
-    }
-    lines.join("\n")
+    assert!(
+        lines.iter().filter(|it| it.contains("sends Request{#1.1")).count() >= 3
+            && !lines.concat().contains("#2."),
+        "{lines:#?}"
+    );
 }
 
 #[test]
-fn names_the_harmful_one_of_several_similar_events() {
-    for (variant, expected, count) in [
-        ("offset-reset/out-of-range-latest", "(`offset_reset: Latest`)", 2),
-        ("byzantine-mid-run", r#"and node 1 delivered "vote yes 2", but"#, 1),
-        ("stream-pipeline/at-least-once", r#"#3.4 for group 1 "ann" processed"#, 2),
+fn only_the_doubled_bottleneck_meets_the_bound() {
+    for (pool, cores, bottleneck) in
+        [(1, 4, "the db pool of web from 1 to 2"), (9, 1, "the cores of db from 1 to 2")]
+    {
+        let lines = explain(&format!(
+            r#"services: {{"web": (calls: {{"db": [Pool({pool})]}}, on: {{"get": [Call("db.get")]}}), "db": (cores: {cores}, on: {{"get": [Cpu("30ms")]}})}},
+            workload: [(every: "20ms", count: 15, do: Call("web.get"))], expect: ["max(call_latency) < 60ms"]"#
+        ));
+        let doubled = Vec::from_iter(lines.iter().filter(|it| it.starts_with("doubling")));
+        assert!(
+            doubled.len() == 1 && doubled[0].starts_with(&format!("doubling {bottleneck} meets")),
+            "{lines:#?}"
+        );
+    }
+}
+
+/// Every message that is received has a row that sends it, wherever a crash interrupts the multicast.
+#[test]
+fn an_interrupted_step_shows_the_messages_that_it_sent() {
+    for (links, sends) in ["Assumed(Reliable)", "Reliable", "Fifo", "Logged"]
+        .into_iter()
+        .flat_map(|it| [(it, 1), (it, 3)])
+    {
+        let lines = explain(&format!(
+            r#"nodes: 5, protocol: BestEffortMulticast, links: {links}, faults: [Crash(node: 0, when: AfterSends({sends}))],
+            workload: [(at: "1ms", node: 0, do: Multicast("x"))], expect: ["eventually agreement within 1s"]"#
+        ));
+        let request = lines.iter().find(|it| it.contains("n0  request")).unwrap();
+        assert!(
+            (1..5).all(|node| request.contains(&format!(" n{node}")) == (node <= sends)),
+            "{links}: {lines:#?}"
+        );
+    }
+}
+
+#[test]
+fn queued_inputs_show_their_own_changes() {
+    for fault in [
+        r#"Pause(node: 0, at: "0s", for: "200ms")"#,
+        r#"SlowDisk(node: 0, latency: Fixed("80ms"))"#,
     ] {
-        let text = explain_library(variant);
-        assert!(text.matches(expected).count() >= count, "{text}");
+        let lines = explain(&format!(
+            r#"nodes: 2, protocol: RetryRpc(timeout: "50ms", retries: 3, idempotency: Off), faults: [{fault}],
+            workload: [(at: "0s", node: 1, do: Call(Deposit("ann", 10)))], expect: ["always at_most_once_effect"]"#
+        ));
+        assert!(
+            lines.iter().any(|it| it.contains("← violation") && it.contains("10 → 20")),
+            "{lines:#?}"
+        );
     }
 }

@@ -31,6 +31,7 @@ mod examples;
 mod exhaustive;
 mod explanations;
 mod families;
+mod fault_model;
 mod fault_reports;
 mod faults;
 mod golden;

@@ -484,3 +484,27 @@ fn batches_of_sendable_payloads_are_sendable() {
         }
     }
 }
+
+/// However an outage is divided into partitions, a message that they hold is not late.
+#[test]
+fn consecutive_partitions_suspend_deadlines_like_one() {
+    for parts in 1..=5 {
+        let faults = Vec::from_iter((0..parts).map(|it| {
+            format!(r#"Isolate(node: 1, at: "{}ms", for: "{}ms")"#, it * 600 / parts, 600 / parts)
+        }));
+        let text = format!(
+            r#"(name: "s", nodes: 2, protocol: BestEffortMulticast, links: Assumed(Reliable), faults: [{}],
+            workload: [(at: "1ms", node: 0, do: Multicast("x"))], expect: ["eventually validity within 10ms"])"#,
+            faults.join(", ")
+        );
+        let run = crate::golden::run_unexplained(&scenarios::testing::parse(
+            builtin::builtin_registry(),
+            &text,
+        ));
+        assert!(
+            run.verdict == scenarios::run::Verdict::Pass
+                && run.faults.iter().all(|it| it.fired == 1),
+            "{parts}"
+        );
+    }
+}

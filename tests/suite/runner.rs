@@ -192,7 +192,7 @@ fn a_panic_is_reported_with_its_event() {
         ("node 1 must not receive messages", 2_000_000)
     );
     let explanation: Vec<&str> = panicked.explanation.iter().map(|it| it.text.as_str()).collect();
-    for step in ["node 0 received the request", "the failure needs no fault", "node 1 received"] {
+    for step in ["n0  request", "the failure needs no fault", "from n0 → panics"] {
         assert!(explanation.iter().any(|text| text.contains(step)), "{explanation:?}");
     }
 }

@@ -8,7 +8,9 @@ use kernel::property::{Violation, ViolationKind};
 use scenarios::format::Trust;
 use scenarios::format::{FaultKind, Overrides, RegistryEntry, Scenario, Sources, Timing, read};
 use scenarios::run::{RunOptions, run};
-use scenarios::search::{Chaos, Failure, FaultFamily, ScenarioLoader, Search, SearchSeeds, shrink};
+use scenarios::search::{
+    Chaos, Failure, FaultFamily, ScenarioLoader, Search, SearchSeeds, ShrinkOptions, shrink,
+};
 
 pub fn scenario_loader<'s>(
     sources: &'s Sources,
@@ -163,7 +165,7 @@ fn shrinking_keeps_only_necessary_messages() {
     );
     let failures = Failure::from_run(&run(&original, RunOptions::default()));
     let failure = failures.first().expect("reordering should violate causal order");
-    let shrunk = shrink(loader, &original, failure, 10_000, &never_cancel);
+    let shrunk = shrink(loader, &original, failure, ShrinkOptions::default(), &never_cancel);
     let minimized = scenario(&shrunk.text());
     let deliveries = minimized.network.delivery_script.as_deref().unwrap_or_default();
     assert!(deliveries.len() <= 3 && minimized.faults.is_empty(), "{}", shrunk.text());
@@ -184,7 +186,7 @@ fn shrinking_removes_messages_that_only_reset_timers() {
     );
     let failures = Failure::from_run(&run(&original, RunOptions::default()));
     let failure = failures.first().expect("two leaders should write conflicting entries");
-    let shrunk = shrink(loader, &original, failure, 10_000, &never_cancel);
+    let shrunk = shrink(loader, &original, failure, ShrinkOptions::default(), &never_cancel);
     let minimized = scenario(&shrunk.text());
     assert!(shrunk.deliveries <= 12, "{}", shrunk.text());
     assert!(minimized.faults.is_empty(), "{}", shrunk.text());
@@ -198,7 +200,7 @@ fn shrink_first_failure(text: &str) -> Scenario {
     let loader = scenario_loader(&sources, builtin_registry().entries());
     let failures = Failure::from_run(&run(&original, RunOptions::default()));
     let failure = failures.first().expect("the scenario should fail");
-    scenario(&shrink(loader, &original, failure, 10_000, &never_cancel).text())
+    scenario(&shrink(loader, &original, failure, ShrinkOptions::default(), &never_cancel).text())
 }
 
 /// Correct Raft loses a vote if a disk is wiped. The scenario has no planted bug and no slow node, but Raft's safety does
@@ -252,7 +254,7 @@ fn shrinking_makes_duplication_explicit() {
     );
     let failures = Failure::from_run(&run(&original, RunOptions::default()));
     let failure = failures.first().expect("some message should be delivered twice");
-    let shrunk = shrink(loader, &original, failure, 10_000, &never_cancel);
+    let shrunk = shrink(loader, &original, failure, ShrinkOptions::default(), &never_cancel);
     let minimized = scenario(&shrunk.text());
     let deliveries = minimized.network.delivery_script.as_deref().unwrap_or_default();
     let [one, other] = deliveries else {
@@ -274,7 +276,7 @@ fn shrinking_names_the_crashing_node() {
     );
     let failures = Failure::from_run(&run(&original, RunOptions::default()));
     let failure = failures.first().expect("the sender's crash should violate agreement");
-    let shrunk = shrink(loader, &original, failure, 10_000, &never_cancel);
+    let shrunk = shrink(loader, &original, failure, ShrinkOptions::default(), &never_cancel);
     let minimized = scenario(&shrunk.text());
     let [crash] = &minimized.faults[..] else {
         panic!("{}", shrunk.text());
@@ -297,7 +299,7 @@ fn liveness_violation_shrinks_to_short_run() {
     let failures = Failure::from_run(&run(&original, RunOptions::default()));
     let failure =
         failures.first().expect("the command should be lost because no leader is elected");
-    let shrunk = shrink(loader, &original, failure, 10_000, &never_cancel);
+    let shrunk = shrink(loader, &original, failure, ShrinkOptions::default(), &never_cancel);
     let minimized = scenario(&shrunk.text());
     let (original_ns, minimized_ns) = (original.stop.at.as_nanos(), minimized.stop.at.as_nanos());
     assert!(8 * minimized_ns < original_ns, "{}", shrunk.text());
@@ -320,7 +322,7 @@ fn partially_shrunk_failure_still_fails() {
         0..5 => ControlFlow::Continue(()),
         _ => ControlFlow::Break(()),
     };
-    let shrunk = shrink(loader, &original, failure, 10_000, &progress);
+    let shrunk = shrink(loader, &original, failure, ShrinkOptions::default(), &progress);
     assert!(!shrunk.is_minimal && shrunk.runs == 5, "{shrunk:?}");
     let rerun = run(&scenario(&shrunk.text()), RunOptions::default());
     assert!(failure.occurs_in(&rerun), "{}", shrunk.text());
@@ -339,7 +341,9 @@ fn shrinking_metric_failure_keeps_workload() {
     );
     let failures = Failure::from_run(&run(&original, RunOptions::default()));
     let failure = failures.first().expect("node 2 should deliver late");
-    let minimized = scenario(&shrink(loader, &original, failure, 10_000, &never_cancel).text());
+    let minimized = scenario(
+        &shrink(loader, &original, failure, ShrinkOptions::default(), &never_cancel).text(),
+    );
     assert_eq!((minimized.nodes, minimized.faults.len()), (4, 1));
     assert_eq!(minimized.workload[0].text, original.workload[0].text);
 }
@@ -417,5 +421,119 @@ fn chaos_counts_the_faulty_nodes_of_the_scenario() {
             run.crashed.len()
         });
         assert_eq!(crashes.max(), Some(expected), "{fault}");
+    }
+}
+
+/// Returns the minimized scenario of each failing run among `runs`.
+fn minimized_failures(text: &str, families: &[FaultFamily], runs: u64) -> Vec<Scenario> {
+    let (sources, base) = (Sources::new(), scenario(text));
+    let (loader, chaos) = (
+        scenario_loader(&sources, builtin_registry().entries()),
+        Chaos::for_families(&base, families, None),
+    );
+    let (search, mut failures) =
+        (Search { loader, scenario: &base, chaos: Some(&chaos), requested: &[] }, Vec::new());
+    search.run(SearchSeeds::unsharded(1, runs), 2, &never_cancel, &mut |trial| {
+        failures.extend(trial.failures.into_iter().next().map(|it| (trial.seed, it)));
+        never_cancel()
+    });
+    let minimize = |(seed, failure): &(u64, Failure)| {
+        scenario(
+            &shrink(
+                loader,
+                &search.scenario(*seed).expect("the run should be valid"),
+                failure,
+                search.shrink_options(),
+                &never_cancel,
+            )
+            .text(),
+        )
+    };
+    failures.iter().map(minimize).collect()
+}
+
+/// A read without write-back needs only late messages, although many of its failing runs have restarts.
+#[test]
+#[ignore = "slow: thousands of runs"]
+fn faults_that_only_renumber_messages_are_removed() {
+    let text = r#"(name: "s", nodes: 3, network: (latency: Uniform(min: "1ms", max: "5ms")), protocol: QuorumRegister(write_back: false),
+        workload: [(rate: "30/s", until: "300ms", node: All, do: Write("v")), (rate: "60/s", until: "300ms", node: All, do: Read)],
+        expect: ["always linearizability"])"#;
+    let minimized = minimized_failures(text, &FaultFamily::ALL.map(|it| it.1), 2_000);
+    let with_faults = Vec::from_iter(
+        minimized.iter().filter(|it| !it.faults.is_empty()).map(Scenario::resolved_text),
+    );
+    assert!(minimized.len() >= 10 && with_faults.is_empty(), "{}", with_faults.concat());
+}
+
+/// A list of deliveries would make a correct synchronous protocol fail too.
+#[test]
+fn shrinking_adds_no_delays_to_a_search_without_them() {
+    let text = r#"(name: "s", nodes: 4, protocol: AuthenticatedEcho(f: 1, quorum: 2), links: Assumed(Authenticated),
+        workload: [(at: "1ms", node: 0, do: Multicast("x"))], expect: ["always consistency"])"#;
+    let minimized = minimized_failures(text, &[FaultFamily::Byzantine], 100);
+    assert!(
+        !minimized.is_empty() && minimized.iter().all(|it| it.network.delivery_script.is_none())
+    );
+}
+
+#[test]
+fn triggers_and_scripts_ignore_the_text_of_a_message() {
+    for payload in ["x", "Ack", "Ack{1}", "Data Ack"] {
+        let run = run(
+            &scenario(&format!(
+                r#"(name: "s", nodes: 2, protocol: BestEffortMulticast, links: Assumed(Reliable), network: (late: ["0->1 Ack #1 by 1s"]),
+            workload: [(at: "0s", node: 0, do: Multicast("{payload}"))], faults: [Crash(node: 1, when: AfterRecv("Ack"))])"#
+            )),
+            RunOptions::default(),
+        );
+        assert!(run.faults.iter().all(|it| it.fired == 0), "{payload}");
+    }
+}
+
+#[test]
+fn a_script_cannot_skip_a_message_on_an_assumed_fifo_link() {
+    for listed in 1..8_u32 {
+        let deliver = Vec::from_iter(
+            (0..3).filter(|it| listed >> it & 1 == 1).map(|it| format!("0->1 #{}", it + 1)),
+        );
+        let run = run(
+            &scenario(&format!(
+                r#"(name: "s", nodes: 2, protocol: BestEffortMulticast, links: Assumed(Fifo), network: (deliver: {deliver:?}),
+            workload: [(every: "1ms", count: 3, node: 0, do: Multicast("x"))])"#
+            )),
+            RunOptions::default(),
+        );
+        assert_eq!(run.metrics.counters.received, u64::from(listed.trailing_ones()), "{deliver:?}");
+    }
+}
+
+/// A script can name a message on any link by its own kind.
+#[test]
+fn scripts_select_messages_inside_link_frames() {
+    for links in ["Assumed(Reliable)", "Reliable", "Fifo", "Authenticated", "Logged"] {
+        let run = run(
+            &scenario(&format!(
+                r#"(name: "s", nodes: 2, protocol: EagerMulticast, links: {links}, network: (late: ["0->1 Data #1 by 1ms"]),
+            workload: [(at: "0s", node: 0, do: Multicast("x"))])"#
+            )),
+            RunOptions::default(),
+        );
+        assert_eq!(run.faults[0].fired, 1, "{links}");
+    }
+}
+
+#[test]
+fn the_network_stabilizes_with_any_latency_distribution() {
+    for latency in [
+        r#"Exponential(mean: "2ms")"#,
+        r#"Normal(mean: "3ms", sd: "1ms")"#,
+        r#"LogNormal(median: "2ms", p99: "9ms")"#,
+    ] {
+        let text = format!(
+            r#"(name: "s", nodes: 3, protocol: Raft, network: (latency: {latency}), stop: (at: "1500ms", when: Never),
+            workload: [(at: "400ms", node: 0, do: Append("x"))], expect: ["eventually no_lost_command within 1500ms"])"#
+        );
+        assert!(minimized_failures(&text, &[FaultFamily::Delays], 12).is_empty(), "{latency}");
     }
 }

@@ -40,7 +40,10 @@ fn only_a_declared_tick_escapes_the_timer_script() {
 
 fn record(fields: &str) -> scenarios::run::Run {
     let text = format!("Scenario(name: \"a\", nodes: 2, protocol: BestEffortMulticast, {fields})");
-    run(&parse(builtin::builtin_registry(), &text), RunOptions::default())
+    run(
+        &parse(builtin::builtin_registry(), &text),
+        RunOptions { record_types: true, ..RunOptions::default() },
+    )
 }
 
 #[test]

@@ -54,6 +54,6 @@ fn stale_read_report_names_missed_write() {
     let mentions = |phrases: &[&str]| {
         explanation.iter().any(|line| phrases.iter().all(|phrase| line.contains(phrase)))
     };
-    assert!(mentions(&["node 0 delivered", "new"]), "{explanation:#?}");
-    assert!(mentions(&["2.002s  node 4 received Store", "new"]), "{explanation:#?}");
+    assert!(mentions(&["n0  ", "outputs", "new"]), "{explanation:#?}");
+    assert!(mentions(&["sends Store", "new", "n4 (delayed by a partition)"]), "{explanation:#?}");
 }

@@ -36,6 +36,8 @@ fn trace() -> Trace {
     Trace {
         requests: Default::default(),
         values: Vec::new(),
+        link_events: Vec::new(),
+        incomplete_writes: Vec::new(),
         events: (1..).zip(events).map(record).collect(),
         strings: vec!["</script><img src=x onerror=alert(1)>".into(), "call".into()],
         faults: vec![

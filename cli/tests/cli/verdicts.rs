@@ -574,10 +574,15 @@ fn explanations_show_the_decisive_step() {
     let directory = temp_dir();
     for (name, variant, seed, expected) in [
         ("congestion-collapse", "collapse", "838", "retransmitted"),
-        ("false-suspicion", "short-timeout", "1", "on node 0, "),
+        (
+            "false-suspicion",
+            "short-timeout",
+            "1",
+            "n0  timer end of period → marks process_detected",
+        ),
         ("flapping", "no-retransmission", "289", "flapping (300ms down"),
-        ("quorum-register", "majority-down", "669", "(sent at 410.000ms) (not in the failing run)"),
-        ("snapshot", "uncommitted", "25", "node 0 received the request Compact"),
+        ("quorum-register", "majority-down", "669", "its first step that the failing run lacks"),
+        ("snapshot", "uncommitted", "25", "n0  request Compact"),
     ] {
         let (report, _) = run_combined(
             directory.path(),

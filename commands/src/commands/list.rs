@@ -127,7 +127,7 @@ fn format_marks(registry: &Registry, layout: TableLayout) -> String {
             }
         }
     }
-    let common = marks::COMMON.iter();
+    let common = marks::common();
     rows.extend(common.map(|mark| [mark.name, "any", mark.description].map(str::to_owned)));
     layout.render(["NAME", "PROTOCOLS", "DESCRIPTION"], rows)
 }

@@ -4,6 +4,7 @@ pub(crate) mod catalog;
 pub(crate) mod chart;
 pub(crate) mod ci;
 pub(crate) mod console;
+pub(crate) mod coverage;
 pub(crate) mod event;
 pub(crate) mod progress;
 pub(crate) mod reference;

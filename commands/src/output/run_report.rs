@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use engine::sim::StopReason;
 use engine::trace::format_fingerprint;
-use scenarios::format::{Scenario, Sources, format_size_rounded};
+use scenarios::format::{LinkGuarantee, Scenario, Sources, format_size_rounded};
 use scenarios::run::{AssertionResult, AssertionStatus, ExplanationStep, Run, Verdict};
 
 use crate::output::console::{Console, Style, sanitize};
@@ -80,23 +80,55 @@ pub const fn status_sign(status: AssertionStatus) -> (&'static str, Style) {
     }
 }
 
-impl RunReport<'_> {
+impl<'a> RunReport<'a> {
+    /// Returns the report of a simulated run that suggests no command to reproduce it.
+    pub const fn new(
+        sources: &'a Sources,
+        scenario: &'a Scenario,
+        run: &'a Run,
+        run_name: &'a RunName,
+    ) -> RunReport<'a> {
+        RunReport {
+            sources,
+            scenario,
+            run,
+            run_name,
+            has_trace: false,
+            reproduce_command: "",
+            ran_twice: false,
+            wall_time: None,
+            time_label: "virtual time",
+        }
+    }
+
     /// Renders the report. `name_width` is set if several runs are reported. A passing run is then summarized in one
     /// line, with its name padded to `name_width`.
     pub fn render(&self, out: Console, name_width: Option<usize>) -> String {
+        self.render_verdicts(out, name_width) + &self.render_explanations(out, name_width)
+    }
+
+    /// Renders the first part of the report, which does not need the explanations.
+    pub fn render_verdicts(&self, out: Console, name_width: Option<usize>) -> String {
         let mut text = String::new();
         // Writing to a String cannot fail.
         let _ = match name_width {
             Some(width) if self.run.verdict == Verdict::Pass => {
                 self.write_one_line(&mut text, out, width)
             }
-            Some(_) => {
-                let result = self.write_full(&mut text, out);
-                text.push('\n');
-                result
-            }
-            None => self.write_full(&mut text, out),
+            _ => self.write_full(&mut text, out),
         };
+        text
+    }
+
+    /// Renders the rest of the report: the explanations and the suggested commands.
+    pub fn render_explanations(&self, out: Console, name_width: Option<usize>) -> String {
+        let mut text = String::new();
+        if name_width.is_none() || self.run.verdict != Verdict::Pass {
+            // Writing to a String cannot fail.
+            let _ =
+                self.write_explanations(&mut text, out).and(self.write_commands(&mut text, out));
+            text.extend(name_width.map(|_| '\n'));
+        }
         text
     }
 
@@ -164,9 +196,6 @@ impl RunReport<'_> {
             if let Some(location) = &panicked.location {
                 writeln!(text, "    at {location}")?;
             }
-            for (index, reason) in panicked.explanation.iter().enumerate() {
-                self.write_reason(text, out, reason, index == 0)?;
-            }
         }
         let width = self
             .run
@@ -232,11 +261,14 @@ impl RunReport<'_> {
         )?;
         write!(text, "{}", plural(metrics.counters.messages, "message"))?;
         let counters = &metrics.counters;
+        // A script cannot make a reliable link lose a message.
+        let is_withheld = scenario.network.delivery_script.is_some()
+            && scenario.links.guarantee() != LinkGuarantee::FairLoss;
         let outcomes = [
             (counters.received, "received"),
             (counters.to_crashed, "sent to a crashed node"),
             (counters.from_crashed, "lost in a crash"),
-            (counters.lost, "lost"),
+            (counters.lost, if is_withheld { "delayed" } else { "lost" }),
             (counters.partitioned, "partitioned"),
             (counters.held, "held"),
             (counters.omitted, "omitted"),
@@ -382,9 +414,29 @@ impl RunReport<'_> {
         if let Some(violation) = &assertion.violation {
             writeln!(text, "        {}", violation.message)?;
         }
-        for (position, reason) in assertion.explanation.iter().enumerate() {
-            self.write_reason(text, out, reason, position == 0)?;
+        Ok(())
+    }
+
+    fn write_explanations(&self, text: &mut String, out: Console) -> std::fmt::Result {
+        let panic =
+            self.run.panicked.iter().map(|it| ("the run failed".to_owned(), &it.explanation));
+        let violations = self
+            .run
+            .assertions
+            .iter()
+            .map(|it| (format!("`{}` is violated", it.text), &it.explanation));
+        let all = Vec::from_iter(panic.chain(violations).filter(|(_, lines)| !lines.is_empty()));
+        for (index, (subject, lines)) in all.iter().enumerate() {
+            write!(text, "\n{}", out.style(Style::Bold, format!("why {subject}:")))?;
+            match all[..index].iter().find(|(_, earlier)| earlier == lines) {
+                Some((earlier, _)) => writeln!(text, " for the same reason that {earlier}")?,
+                None => {
+                    text.push('\n');
+                    lines.iter().try_for_each(|it| self.write_reason(text, out, it))?;
+                }
+            }
         }
+        text.extend((!all.is_empty() && !out.is_captured()).then_some('\n'));
         Ok(())
     }
 
@@ -393,10 +445,8 @@ impl RunReport<'_> {
         text: &mut String,
         out: Console,
         reason: &ExplanationStep,
-        first: bool,
     ) -> std::fmt::Result {
-        let prefix = if first { "why" } else { "   " };
-        write!(text, "        {prefix}  {reason}")?;
+        write!(text, "  {reason}")?;
         let line = reason.span.map(|span| match self.sources.line(span) {
             Some(line) => format!("line {line}"),
             None => self.sources.name(span.source).to_owned(),
@@ -472,8 +522,17 @@ impl RunReport<'_> {
                 "not reproducible: the nodes ran in real time, and the saved trace is the only record"
             )?;
         }
+        Ok(())
+    }
+
+    fn write_commands(&self, text: &mut String, out: Console) -> std::fmt::Result {
+        let (run, RunName { name, runs_flag }) = (self.run, self.run_name);
         if run.verdict != Verdict::Pass && !out.is_captured() {
-            if is_reproducible && !self.reproduce_command.is_empty() {
+            if run.is_explanation_abridged {
+                writeln!(text, "minimize   {} check --shrink {name}{runs_flag}", program_name())?;
+            }
+            if self.scenario.protocol.nodes.is_reproducible() && !self.reproduce_command.is_empty()
+            {
                 writeln!(text, "reproduce  {}", self.reproduce_command)?;
             }
             let first_violation = run
@@ -484,11 +543,9 @@ impl RunReport<'_> {
             if let (Some(violation), true) = (first_violation, self.has_trace) {
                 writeln!(
                     text,
-                    "explain    {} explain {}#{}{}",
+                    "explain    {} explain {name}#{}{runs_flag}",
                     program_name(),
-                    self.run_name.name,
-                    violation.since.event,
-                    self.run_name.runs_flag
+                    violation.since.event
                 )?;
             }
         }

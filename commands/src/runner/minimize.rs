@@ -7,7 +7,7 @@ use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 use scenarios::format::{FAILURES_EXTENSION, Scenario, Trust};
-use scenarios::search::{Failure, MinimizedScenario, ScenarioLoader, shrink_to_smallest};
+use scenarios::search::{Failure, MinimizedScenario, ScenarioLoader, ShrinkOptions, shrink};
 use scenarios::storage::OutputPath;
 
 use crate::args::OverrideArgs;
@@ -20,32 +20,29 @@ use crate::plan::PlannedRun;
 use crate::runner::{RunnerArgs, run_all, run_without_saving};
 use crate::shell::{program_name, shell_quote};
 
-/// Maximum number of runs per minimization.
-const MAX_SHRINK_RUNS: u64 = 10_000;
-
 /// Maximum duration of a minimization with external programs, whose runs are thousands of times slower.
 const PROGRAM_SHRINK_TIME: Duration = Duration::from_secs(120);
 
-/// Shrinks each scenario and returns the smallest result. After Ctrl-C or at `deadline`, returns the best result so far.
+/// Shrinks a scenario and shows the progress. After Ctrl-C or at `deadline`, returns the best result so far.
 pub fn minimize(
     loader: ScenarioLoader<'_>,
-    scenarios: &[(Scenario, &Failure)],
-    jobs: usize,
+    scenario: &Scenario,
+    failure: &Failure,
+    options: ShrinkOptions<'_>,
     deadline: Option<Instant>,
     out: Console,
-    message: &str,
-) -> Option<MinimizedScenario> {
+) -> MinimizedScenario {
     let progress = Mutex::new(Progress::unbounded(out.is_quiet()));
     let with_progress = |message: &dyn Fn(&mut Progress)| {
         if let Ok(mut progress) = progress.lock() {
             message(&mut progress);
         }
     };
-    with_progress(&|progress| progress.set_message(message));
-    let has_program = scenarios.iter().any(|(it, _)| it.protocol.hosting.program.is_some());
+    with_progress(&|progress| progress.set_message(&format!("shrinking {}", failure.property)));
+    let has_program = scenario.protocol.hosting.program.is_some();
     let program_deadline = has_program.then(|| Instant::now() + PROGRAM_SHRINK_TIME);
     let deadline = deadline.or(program_deadline);
-    let minimized = shrink_to_smallest(loader, scenarios, MAX_SHRINK_RUNS, jobs, &|| {
+    let minimized = shrink(loader, scenario, failure, options, &|| {
         with_progress(&Progress::increment);
         match deadline.is_some_and(|deadline| Instant::now() > deadline) {
             true => ControlFlow::Break(()),

@@ -23,7 +23,7 @@ use crate::interrupt;
 use crate::output::ci::{Annotation, CiArgs, Location, TestCase};
 use crate::output::console::Console;
 use crate::output::progress::Progress;
-use crate::output::run_report::{self, RunName};
+use crate::output::run_report::{self, RunName, RunReport};
 use crate::output::sweep_table::format_number;
 use crate::plan::{self, PlannedRun};
 use crate::saved::bundle::report_fingerprint_match;
@@ -106,23 +106,41 @@ pub fn run_all(
         let scenario = &planned_run.scenario;
         progress.set_message(&scenario.name);
         let start_time = Instant::now();
-        let (run, trace) = run_with_trace(scenario, run_options(args), args);
+        let (mut run, trace) = run_with_trace(scenario, run_options(args), args);
         let wall_time = start_time.elapsed();
         let strict = if args.strict { " --strict" } else { "" };
         let command_line = reproduce_command(planned_run, overrides, &args.runs_dir) + strict;
         let display_name = run_name(scenario, many.is_some() || args.has_more_runs, args);
+        let follows_single_line = counts.last_was_one_line();
+        let print_verdicts = |run: &Run| {
+            let report = RunReport {
+                ran_twice: args.twice,
+                wall_time: out.is_terminal().then_some(wall_time),
+                ..RunReport::new(sources, scenario, run, &display_name)
+            };
+            let separator =
+                if follows_single_line && run.verdict != Verdict::Pass { "\n" } else { "" };
+            if !args.json {
+                progress.suspend(|| {
+                    out.print(format_args!("{separator}{}", report.render_verdicts(out, many)))
+                });
+            }
+        };
+        // The explanations take many more simulations, and they can reveal that the run is nondeterministic.
+        print_verdicts(&run);
+        let verdict = run.verdict;
+        scenarios::run::diagnose(scenario, &mut run);
+        if run.verdict != verdict {
+            print_verdicts(&run);
+        }
         let document = json::run_to_json(sources, scenario, &run, &command_line);
-        let mut report = run_report::RunReport {
-            sources,
-            scenario,
-            run: &run,
+        // `latest` will refer to another run.
+        let permanent_name = run_name(scenario, true, args);
+        let mut report = RunReport {
             has_trace: !matches!(trace, Ok(None)),
             reproduce_command: &command_line,
-            // `latest` will refer to another run.
-            run_name: &self::run_name(scenario, true, args),
             ran_twice: args.twice,
-            wall_time: None,
-            time_label: "virtual time",
+            ..RunReport::new(sources, scenario, &run, &permanent_name)
         };
         let files = RunFiles {
             scenario,
@@ -145,16 +163,11 @@ pub fn run_all(
             annotations: annotations(sources, &run),
             report: files.report.to_owned(),
         };
-        let follows_single_line = counts.last_was_one_line();
         progress.suspend(|| {
             if !args.json {
                 report.has_trace = is_trace_saved;
                 report.run_name = &display_name;
-                report.wall_time = out.is_terminal().then_some(wall_time);
-                if follows_single_line && run.verdict != Verdict::Pass {
-                    out.print("\n");
-                }
-                out.print(report.render(out, many));
+out.print(report.render_explanations(out, many));
                 for metric in args.printed_metrics.iter().filter(|_| run.panicked.is_none()) {
                     out.print(format_args!("measured   {metric} = {}\n", format_metric(scenario, &run, metric)));
                 }
@@ -315,22 +328,11 @@ fn format_metric(scenario: &Scenario, run: &Run, metric: &str) -> String {
 /// Runs a scenario and prints its report, without writing a run directory.
 pub fn run_without_saving(out: Console, sources: &Sources, scenario: &Scenario) -> Exit {
     let run = scenarios::run::run(scenario, RunOptions::default());
-    let report = run_report::RunReport {
-        sources,
-        scenario,
-        run: &run,
-        has_trace: false,
-        reproduce_command: "",
-        run_name: &RunName::default(),
-        ran_twice: false,
-        wall_time: None,
-        time_label: "virtual time",
-    };
-    out.print(report.render(out, None));
+    out.print(RunReport::new(sources, scenario, &run, &RunName::default()).render(out, None));
     run.verdict.into()
 }
 
-/// Runs a scenario and streams its trace to a file. With `--check-determinism`, the trace stays in memory for comparison. An I/O
+/// Runs a scenario without explanations, and streams its trace to a file. With `--check-determinism`, the trace stays in memory for comparison. An I/O
 /// error does not abort the run; the caller reports it afterward.
 fn run_with_trace(
     scenario: &Scenario,
@@ -338,24 +340,22 @@ fn run_with_trace(
     args: &RunnerArgs,
 ) -> (Run, io::Result<Option<TraceFile>>) {
     if matches!(scenario.trace, Level::Off | Level::Summary) {
-        return (scenarios::run::run(scenario, options), Ok(None));
+        return (scenarios::run::evaluate(scenario, options), Ok(None));
     }
     let header = TraceHeader::new(scenario, run_report::format_params(scenario));
     match TraceFile::create(&args.runs_dir, &run_directory::id(scenario), &header) {
         Ok(mut file) => {
             file.set_size_limit(args.trace_limit);
             let run = if options.check_determinism {
-                let run = scenarios::run::run(scenario, options);
+                let run = scenarios::run::evaluate(scenario, options);
                 run.trace.iter().for_each(|trace| file.write_trace(trace));
                 run
             } else {
-                let mut run = scenarios::run::evaluate_into(scenario, options, file.sink());
-                scenarios::run::diagnose(scenario, &mut run);
-                run
+                scenarios::run::evaluate_into(scenario, options, file.sink())
             };
             (run, Ok(Some(file)))
         }
-        Err(error) => (scenarios::run::run(scenario, options), Err(error)),
+        Err(error) => (scenarios::run::evaluate(scenario, options), Err(error)),
     }
 }
 

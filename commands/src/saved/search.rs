@@ -51,8 +51,24 @@ pub struct ScenarioResult {
     pub failures: Vec<FoundFailure>,
     /// The failures that occurred only together with one of `failures`. Another shard may have found them alone.
     pub related_failures: Vec<FoundFailure>,
+    /// The suggested command after a search that passed.
+    pub next: Option<NextStep>,
     /// The text report.
     pub report: String,
+}
+
+/// A command that may find a bug that a search has missed.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct NextStep {
+    pub command: String,
+    /// The reason why the command is useful.
+    pub reason: String,
+}
+
+impl std::fmt::Display for NextStep {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        writeln!(f, "next   {}\n       {}", self.command, self.reason)
+    }
 }
 
 /// The result of rerunning a minimized scenario that an earlier search saved.

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 
-use engine::sim::MessageScript;
+use engine::trace::ValueInfo;
 use engine::trace::{TraceEvent, TraceEventKind, TraceSink};
 use kernel::id::NodeId;
 use kernel::time::SimDuration;
@@ -119,7 +119,11 @@ impl Backend<'_> {
 /// Returns the message of a send event, and the number of messages that its node has sent up to and including it.
 fn find_send(scenario: &Scenario, event: u64) -> Outcome<(MessageSelector, u64)> {
     let mut counter = SendCounter { event, ..SendCounter::default() };
-    evaluate_into(scenario, RunOptions { record_all: true, ..RunOptions::default() }, &mut counter);
+    evaluate_into(
+        scenario,
+        RunOptions { record_all: true, record_types: true, ..RunOptions::default() },
+        &mut counter,
+    );
     let message = counter.found.ok_or("this event sends no message to another node")?;
     let own = counter.counts.iter().filter(|((from, ..), _)| from.0 == message.from);
     let sends = own.map(|(_, count)| count).sum();
@@ -132,10 +136,15 @@ struct SendCounter {
     event: u64,
     counts: BTreeMap<(NodeId, NodeId, String), u64>,
     found: Option<MessageSelector>,
+    values: Vec<ValueInfo>,
 }
 
 impl TraceSink for SendCounter {
-    fn write_chunk(&mut self, events: &[TraceEvent], strings: &[String]) -> ControlFlow<()> {
+    fn describe(&mut self, values: &[ValueInfo]) {
+        values.clone_into(&mut self.values);
+    }
+
+    fn write_chunk(&mut self, events: &[TraceEvent], _: &[String]) -> ControlFlow<()> {
         for event in events {
             if event.id > self.event {
                 return ControlFlow::Break(());
@@ -143,7 +152,7 @@ impl TraceSink for SendCounter {
             if let TraceEventKind::Send { to, text, .. } = event.kind
                 && to != event.node
             {
-                let kind = MessageScript::kind(&strings[text.0 as usize]).to_owned();
+                let kind = self.values[text.0 as usize].message_kind().to_owned();
                 let count = self.counts.entry((event.node, to, kind.clone())).or_default();
                 *count += 1;
                 self.found = (event.id == self.event).then_some(MessageSelector {

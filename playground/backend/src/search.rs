@@ -59,7 +59,10 @@ impl Backend<'_> {
                 loader,
                 &failing,
                 &group.failure,
-                SHRINK_RUNS_MAX,
+                scenarios::search::ShrinkOptions {
+                    runs_max: SHRINK_RUNS_MAX,
+                    ..search.shrink_options()
+                },
                 &self.counter("Minimizing", None),
             );
             return Ok(

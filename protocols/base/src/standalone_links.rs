@@ -30,6 +30,10 @@ macro_rules! link {
             type Message = Text;
             type Links = $guarantee;
 
+            fn instrumentation(&self) -> Instrumentation {
+                Instrumentation { tests_links: true, ..Instrumentation::default() }
+            }
+
             fn layers(self, _: NodeId) -> impl Layers<Self> {
                 IdentityLink::new().offering()
             }

@@ -236,15 +236,15 @@ pub enum MessageEvent {
         /// The index of the partition.
         partition: u32,
     },
-    /// The leader of a partition is about to write a replay. The replay may take effect even if this leader fails before
+    /// A log broker is about to write a replay. The replay may take effect even if this broker fails before
     /// it indicates `Replayed`.
     ReplayReceived {
         /// The ID of the replay request.
         id: MessageId,
         /// The records to redeliver.
         replay: Replay,
-        /// The index of the partition.
-        partition: u32,
+        /// The index of the partition, if it has its own leader.
+        partition: Option<u32>,
     },
 }
 
@@ -320,7 +320,8 @@ impl fmt::Display for MessageEvent {
                 write_partition(f, *partition)
             }
             MessageEvent::ReplayReceived { replay, partition, .. } => {
-                write!(f, "received a replay {replay} in p{partition}")
+                write!(f, "received a replay {replay}")?;
+                write_partition(f, *partition)
             }
             MessageEvent::Partitioned { id, partition } => {
                 write!(f, "{id} assigned to p{partition}")

@@ -115,7 +115,8 @@ fn explanation_attributes_latency_to_its_largest_part() {
             workload: [(at: "1ms", node: "client", do: Call("api"))], expect: ["max(call_latency) < 1ms"]"#
         ));
         let explanation = &run.assertions[0].explanation;
-        let last = explanation.last().map(|step| step.text.as_str());
+        let last =
+            explanation.iter().map(|it| it.text.as_str()).find(|it| it.starts_with("the largest"));
         assert_eq!(last, Some(&*format!("the largest part was {largest}")), "{explanation:#?}");
     }
 }

@@ -235,7 +235,7 @@ impl<'a> LanguageService<'a> {
         let marks = protocol
             .iter()
             .flat_map(|it| it.marks.iter())
-            .chain(crate::marks::COMMON)
+            .chain(crate::marks::common())
             .map(|it| (it.name, "mark", it.description));
         let metrics =
             self.registry.metrics().into_iter().map(|it| (it.name, "metric", it.description));

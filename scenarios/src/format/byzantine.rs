@@ -101,3 +101,17 @@ fn parse_values(f: &mut Fields<'_>) -> Option<[String; 2]> {
     f.report(diagnostic);
     None
 }
+
+impl BehaviorSpec {
+    /// Returns the message kinds that the behavior names.
+    pub(super) fn kinds(&self) -> &[String] {
+        match self {
+            BehaviorSpec::Silent { kinds, .. }
+            | BehaviorSpec::Equivocate { kinds, .. }
+            | BehaviorSpec::Mutate { kinds }
+            | BehaviorSpec::Replay { kinds }
+            | BehaviorSpec::Flood { kinds, .. } => kinds,
+            BehaviorSpec::Delay { .. } | BehaviorSpec::Forge { .. } => &[],
+        }
+    }
+}

@@ -1,5 +1,8 @@
 //! Checks that relate several fields of a scenario.
 
+use super::BehaviorSpec;
+use crate::registry::is_frame_kind;
+use crate::syntax::message_text::{join_names, sanitize_input};
 use kernel::id::NodeId;
 use kernel::time::SimDuration;
 
@@ -169,5 +172,38 @@ pub(super) fn check_lossy_faults(f: &Fields<'_>, links: LinkSpec, faults: &[Faul
             let diagnostic = Diagnostic::error(Code::S121, fault.span, title);
             f.report(diagnostic.label("assumed links lose no message").help(help, Vec::new()));
         }
+    }
+}
+
+/// Rejects a message kind that a script or a Byzantine behavior names but that no message has.
+pub(super) fn check_message_kinds(f: &mut Fields<'_>, scenario: &Scenario) {
+    let (network, spans) = (&scenario.network, &scenario.spans);
+    let delivered =
+        network.delivery_script.iter().flatten().map(|it| (spans.deliver, &it.message.kind, true));
+    let late = network.delayed_messages.iter().map(|it| (spans.late, &it.message.kind, true));
+    let byzantine = scenario.faults.iter().flat_map(|fault| {
+        let behaviors = match &fault.kind {
+            FaultKind::Byzantine { behavior, .. } => &behavior[..],
+            _ => &[],
+        };
+        behaviors.iter().flat_map(BehaviorSpec::kinds).map(|kind| (Some(fault.span), kind, false))
+    });
+    let mut named =
+        delivered.chain(late).chain(byzantine).filter(|(_, kind, _)| !kind.is_empty()).peekable();
+    let Some(kinds) = named.peek().and_then(|_| scenario.protocol.entry.message_kinds()) else {
+        return;
+    };
+    let is_known = |kind: &str, may_be_frame: bool| {
+        kinds.contains(&kind) || may_be_frame && is_frame_kind(kind)
+    };
+    if let Some((Some(span), kind, _)) =
+        named.find(|(_, kind, may_be_frame)| !is_known(kind, *may_be_frame))
+    {
+        let title = format!("`{}` is not a message kind", sanitize_input(kind));
+        let diagnostic =
+            Diagnostic::error(Code::S130, span, title).label("this selects no message");
+        f.report(
+            diagnostic.note(format!("the protocol and its links send: {}", join_names(&kinds))),
+        );
     }
 }

@@ -67,6 +67,6 @@ mod tests {
                 assert!(example.contains(option), "{example}");
             }
         }
-        assert_eq!(examples().count(), 105);
+        assert_eq!(examples().count(), 108);
     }
 }

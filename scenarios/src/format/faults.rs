@@ -2,6 +2,7 @@
 
 use std::ops::Deref;
 
+use super::FaultFamily;
 use super::triggers::{FaultEnd, FaultInfo, FaultStart};
 use engine::sim::FaultDuration;
 use kernel::id::NodeId;
@@ -405,6 +406,39 @@ impl FaultKind {
         self.node_sets().into_iter().find_map(|(_, set)| match set {
             NodeSet::Marked(name) => Some(name),
             _ => None,
+        })
+    }
+
+    /// Returns the family of random faults that this one belongs to, if any. `end` is the end of the fault.
+    pub(crate) fn family(&self, end: FaultDuration) -> Option<FaultFamily> {
+        Some(match self {
+            FaultKind::Crash { .. } if end == FaultDuration::Forever => FaultFamily::Crashes,
+            FaultKind::Crash { .. } | FaultKind::Churn { .. } | FaultKind::Kill { .. } => {
+                FaultFamily::Restarts
+            }
+            FaultKind::Byzantine { .. } => FaultFamily::Byzantine,
+            FaultKind::Pause { .. } | FaultKind::Slow { .. } | FaultKind::BrownOut { .. } => {
+                FaultFamily::Pauses
+            }
+            FaultKind::Degrade { loss, .. } if loss.is_never() => FaultFamily::Delays,
+            FaultKind::Degrade { .. } | FaultKind::Omission { .. } => FaultFamily::Losses,
+            FaultKind::Skew { .. } | FaultKind::Drift { .. } | FaultKind::Step { .. } => {
+                FaultFamily::Clocks
+            }
+            FaultKind::SlowDisk { .. }
+            | FaultKind::LostWrites { .. }
+            | FaultKind::TornWrite { .. }
+            | FaultKind::FullDisk { .. }
+            | FaultKind::FailingDisk { .. } => FaultFamily::Disks,
+            FaultKind::Partition { .. }
+            | FaultKind::OneWay { .. }
+            | FaultKind::Bridge { .. }
+            | FaultKind::MajorityRing { .. }
+            | FaultKind::Isolate { .. } => FaultFamily::Partitions,
+            FaultKind::Leave { .. }
+            | FaultKind::Join { .. }
+            | FaultKind::Eavesdrop { .. }
+            | FaultKind::Chaos { .. } => return None,
         })
     }
 

@@ -21,6 +21,7 @@ mod delay;
 mod entry;
 mod examples;
 mod expect;
+mod fault_model;
 mod fault_value;
 mod faults;
 mod field_spans;
@@ -80,6 +81,7 @@ pub use expect::{
     Assertion, AssertionClass, AssertionKind, Comparison, MetricExpr, Statistic, Threshold,
     TimeWindow,
 };
+pub use fault_model::StatedFaultModel;
 pub(crate) use fault_value::FaultValue;
 pub use faults::fault_kinds;
 pub(crate) use faults::is_fault_end_field;

@@ -7,6 +7,7 @@ use kernel::time::SimDuration;
 use super::churn::check_activation_limit;
 use super::entry::{ConfiguredProtocol, RegistryEntry};
 use super::expect::{self, Assertion, AssertionKind, AssertionVocabulary};
+use super::fault_model::parse_fault_model;
 use super::faults::parse_faults;
 use super::links::parse_links;
 use super::names::{define_groups, parse_names};
@@ -32,7 +33,8 @@ use crate::syntax::units::{format_size, format_size_rounded};
 use crate::syntax::vocabulary::{NOTHING, Vocabulary};
 
 use super::checks::{
-    check_lossy_faults, check_mtu, check_payload_memory, check_reachability, warn_if_after_stop,
+    check_lossy_faults, check_message_kinds, check_mtu, check_payload_memory, check_reachability,
+    warn_if_after_stop,
 };
 use super::scenario::{Scenario, StopConditions, StopWhen, TraceLevel};
 
@@ -74,6 +76,7 @@ pub(super) fn parse_scenario(
     let network = structure(|f| {
         (spans.loss, spans.duplicate) = (f.span_if_present("loss"), f.span_if_present("duplicate"));
         spans.corrupt = f.span_if_present("corrupt");
+        (spans.deliver, spans.late) = (f.span_if_present("deliver"), f.span_if_present("late"));
         parse_network(f)
     });
     let network =
@@ -100,6 +103,7 @@ pub(super) fn parse_scenario(
     };
     let links = parse_links(f, protocol.as_ref(), &network, &spans);
     let workload = parse_workload(f, protocol.as_mut(), shorthand.is_some());
+    let stated_fault_model = parse_fault_model(f);
     let faults = parse_faults(f, protocol.as_ref());
     check_lossy_faults(f, links, &faults);
     spans.interleaving = f.span_if_present("interleaving");
@@ -144,6 +148,7 @@ pub(super) fn parse_scenario(
         free_settings: f.cx.free_settings.take(),
         links,
         workload,
+        stated_fault_model,
         faults,
         interleaving,
         expect,
@@ -163,6 +168,7 @@ pub(super) fn parse_scenario(
     check_activation_limit(f, &parsed);
     check_reachability(f, &parsed);
     check_mtu(f, &parsed);
+    check_message_kinds(f, &parsed);
     check_payload_memory(f, &parsed);
     Some(parsed)
 }

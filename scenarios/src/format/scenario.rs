@@ -11,7 +11,6 @@ use engine::sim::{DEFAULT_MTU, Interleaving};
 use kernel::id::NodeId;
 use kernel::overlay::Overlay;
 use kernel::property::Metric;
-use kernel::protocol_spec::FaultAssumptions;
 use kernel::time::SimDuration;
 
 use super::chaos::ChaosSettings;
@@ -34,7 +33,7 @@ use crate::syntax::source_span::Sources;
 use crate::syntax::variation::FreeSetting;
 
 /// All inputs of a run.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Scenario {
     /// The scenario name, or `name/variant` if a variant is selected. Safe to use as a relative path.
     pub name: String,
@@ -74,6 +73,8 @@ pub struct Scenario {
     pub links: LinkSpec,
     /// The client requests.
     pub workload: Vec<WorkloadEntry>,
+    /// The value of `fault_model`. See [`Scenario::fault_model`].
+    pub stated_fault_model: Option<super::StatedFaultModel>,
     /// The faults to inject.
     pub faults: Vec<FaultSpec>,
     /// The steps that determine a part of the run, if any.
@@ -100,12 +101,6 @@ pub struct Scenario {
 pub type BundledFile = (String, Vec<u8>);
 
 impl Scenario {
-    /// Returns the faults that the protocol tolerates in this cluster.
-    #[must_use]
-    pub fn fault_assumptions(&self) -> FaultAssumptions {
-        self.protocol.spec.fault_assumptions(self.nodes)
-    }
-
     /// Returns the graph that protocols see. With shortest-path routing, it is complete.
     pub(crate) fn protocol_overlay(&self) -> Overlay {
         match self.routing {

@@ -13,7 +13,7 @@ pub struct MessageSelector {
     pub from: u32,
     /// The receiver.
     pub to: u32,
-    /// The first word of the message's text in a trace. May be empty.
+    /// The kind of the message or of its link frame. May be empty.
     pub kind: String,
     /// The one-based position among the messages with this sender, receiver and kind.
     pub number: u64,

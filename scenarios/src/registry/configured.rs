@@ -2,6 +2,7 @@
 
 use std::any::Any;
 use std::fmt;
+use std::sync::Arc;
 
 use engine::sim::AnyEngine;
 use kernel::id::NodeId;
@@ -55,6 +56,7 @@ impl NodeKind {
 }
 
 /// A protocol with parsed settings. It also stores the requests of the workload.
+#[derive(Clone)]
 pub struct ConfiguredProtocol {
     /// The facts that do not depend on the settings.
     pub entry: RegistryEntry,
@@ -65,7 +67,7 @@ pub struct ConfiguredProtocol {
     /// The program or interposer of the third-party code. Decisions depend on `nodes` instead.
     pub hosting: Hosting,
     /// The facts that the metrics depend on.
-    pub instrumentation: Instrumentation,
+    pub instrumentation: Arc<Instrumentation>,
     pub(crate) spec: Box<dyn AnySpec>,
     permit: Option<Permit>,
 }
@@ -79,7 +81,7 @@ impl ConfiguredProtocol {
             entry,
             roles: spec.roles(),
             hosting,
-            instrumentation: spec.instrumentation(),
+            instrumentation: Arc::new(spec.instrumentation()),
             spec: Box::new(TypedSpec { spec, requests: Vec::new() }),
             permit: None,
         }
@@ -126,7 +128,16 @@ pub(crate) trait AnySpec: Any + fmt::Debug + Send + Sync {
     fn sample_operations(&self) -> &'static [Variation];
     fn fault_assumptions(&self, nodes: u32) -> FaultAssumptions;
     fn grant(&mut self, permit: Permit);
+    /// Describes the capacities that [`Experiment::doubled_capacity`] can select.
+    fn capacities(&self) -> Vec<String>;
     fn build_engine<'s>(&self, experiment: Experiment) -> Box<AnyEngine<'s>>;
+    fn clone_box(&self) -> Box<dyn AnySpec>;
+}
+
+impl Clone for Box<dyn AnySpec> {
+    fn clone(&self) -> Self {
+        self.clone_box()
+    }
 }
 
 #[derive(Debug)]
@@ -173,6 +184,20 @@ impl<R: RunnableSpec> AnySpec for TypedSpec<R> {
     }
 
     fn build_engine<'s>(&self, experiment: Experiment) -> Box<AnyEngine<'s>> {
-        assemble_engine(&self.spec, &self.requests, experiment)
+        let doubled =
+            experiment.doubled_capacity.map(|it| self.spec.doubled_capacities().swap_remove(it).1);
+        assemble_engine(doubled.as_ref().unwrap_or(&self.spec), &self.requests, experiment)
+    }
+
+    fn clone_box(&self) -> Box<dyn AnySpec> {
+        Box::new(TypedSpec { spec: self.spec.clone(), requests: self.requests.clone() })
+    }
+
+    fn capacities(&self) -> Vec<String> {
+        let mut all = Vec::new();
+        for (description, _) in self.spec.doubled_capacities() {
+            all.push(description);
+        }
+        all
     }
 }

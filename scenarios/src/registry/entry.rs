@@ -40,6 +40,8 @@ pub struct RegistryEntry {
     pub marks: &'static [MarkInfo],
     /// Whether the state of a node is opaque, so that it cannot be measured or compared.
     pub(super) is_opaque: bool,
+    /// Whether a layer has a `Disk` type.
+    pub(crate) has_disk: bool,
     /// Returns the text of an encoded indication, or `None` if it cannot be decoded.
     pub describe_indication: fn(&[u8]) -> Option<String>,
     /// Checks a recorded history. Returns a verdict for each property, followed by one for each metric.
@@ -51,16 +53,17 @@ pub struct RegistryEntry {
     pub(crate) displays_operations: bool,
     pub(crate) payload_scope: kernel::port_spec::PayloadScope,
     port_guarantees: fn(&str) -> bool,
-    own_message_kinds: fn() -> Option<Vec<&'static str>>,
+    /// Returns the message kinds of the protocol without those of its links, or `None` if they are unknown.
+    pub(crate) own_message_kinds: fn() -> Option<Vec<&'static str>>,
     configure: fn(RegistryEntry, &mut dyn Reader) -> ConfiguredProtocol,
 }
 
 impl RegistryEntry {
     pub(super) fn new<R: RunnableSpec>() -> RegistryEntry {
-        fn inspect<R, P: Protocol>(_: fn(R, NodeId) -> P) -> (bool, Vec<Invariant>) {
-            (P::IS_OPAQUE, P::invariants())
+        fn inspect<R, P: Protocol>(_: fn(R, NodeId) -> P) -> (bool, bool, Vec<Invariant>) {
+            (P::IS_OPAQUE, size_of::<P::Disk>() > 0, P::invariants())
         }
-        let (is_opaque, invariants) = inspect(R::layers);
+        let (is_opaque, has_disk, invariants) = inspect(R::layers);
         let mut entry = RegistryEntry {
             info: &R::INFO,
             required_links: R::Links::GUARANTEE,
@@ -69,6 +72,7 @@ impl RegistryEntry {
             metrics: port_metrics::<R::Port>(),
             marks: R::MARKS,
             is_opaque,
+            has_disk,
             describe_indication: describe_indication::<R::Port>,
             check_history: MonitorConfig::check_history::<R::Port>,
             explainer: explainer::<R::Port>,
@@ -170,14 +174,12 @@ impl RegistryEntry {
     /// Returns the names of the marks of the protocol and of its links.
     #[must_use]
     pub fn mark_names(&self) -> Vec<&'static str> {
-        self.marks.iter().chain(marks::COMMON).map(|mark| mark.name).collect()
+        self.marks.iter().chain(marks::common()).map(|mark| mark.name).collect()
     }
 
     /// Returns the message kinds of the protocol followed by those of its links, or `None` if they are unknown.
     #[must_use]
     pub fn message_kinds(&self) -> Option<Vec<&'static str>> {
-        static LINK_KINDS: LazyLock<[Option<Vec<&str>>; 2]> =
-            LazyLock::new(|| [false, true].map(link_message_kinds));
         let own = (self.own_message_kinds)()?;
         let links = LINK_KINDS[usize::from(own.is_empty())].clone()?;
         Some(append_missing(own, links))
@@ -217,6 +219,15 @@ fn port_metrics<P: PortSpec>() -> Vec<Metric> {
         }
     }
     all
+}
+
+static LINK_KINDS: LazyLock<[Option<Vec<&str>>; 2]> =
+    LazyLock::new(|| [false, true].map(link_message_kinds));
+
+/// Returns whether a link layer has a frame of this kind.
+pub(crate) fn is_frame_kind(kind: &str) -> bool {
+    // An authenticated link wraps all other frames, so no message has that kind.
+    kind == "Sealed" || LINK_KINDS[1].as_ref().is_some_and(|it| it.contains(&kind))
 }
 
 /// Returns the message kinds of the link layers. The kind of the frame that carries the protocol's payload is included

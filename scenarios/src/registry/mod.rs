@@ -13,6 +13,7 @@ use crate::protocol_spec::{LinkRequirement, ProtocolSpec};
 
 pub use configured::{ConfiguredProtocol, NodeKind};
 pub use entry::RegistryEntry;
+pub(crate) use entry::is_frame_kind;
 
 /// The protocols that scenarios can use.
 ///

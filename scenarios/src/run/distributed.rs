@@ -126,6 +126,7 @@ pub(super) fn merge_parts(
         faults: Vec::new(),
         verdicts,
         crashed_nodes: crashed_at_end(&observed),
+        outages: Vec::new(),
         in_flight: 0,
         gauges: Vec::new(),
         last_repair: last_repair.map(|end_time| FaultRepair { at: end_time, fault: None }),

@@ -18,7 +18,7 @@ use crate::format::Scenario;
 pub fn excerpt(scenario: &Scenario, center: SimTime, length: usize) -> Playback {
     let mut sink =
         WindowSink { center, length, window: VecDeque::new(), outline: Vec::new(), last: None };
-    let recording = RecordingOptions { details: true, limit: usize::MAX };
+    let recording = RecordingOptions { details: true, is_typed: false, limit: usize::MAX };
     let probes = Probes { trace: Some((recording, Some(&mut sink))), ..Probes::default() };
     let fingerprint =
         execute(scenario, &Variation::default().unchecked(), probes).outcome.fingerprint;

@@ -16,8 +16,12 @@ mod limitations;
 mod plan;
 mod playback;
 mod policy;
+mod profile;
 mod step;
 mod uncertainty;
+
+use std::sync::Arc;
+use std::sync::atomic::AtomicUsize;
 
 use engine::sim::SimOutcome;
 use engine::trace::TraceSink;
@@ -47,8 +51,9 @@ pub use judge::{
 use judge::{describe_faults, judge};
 pub use limitations::real_time_limitations;
 pub use plan::{FaultReport, PartitionLayout, fault_names, partition_layouts};
-pub(crate) use plan::{job_streams, stable_fault_names, with_sampled_nodes};
+pub(crate) use plan::{job_streams, percentile, stable_fault_names, with_sampled_nodes};
 pub use playback::{Playback, StateChange, StatusChange, inspect, playback};
+pub use profile::CheckerProfile;
 pub use step::ExplanationStep;
 
 /// Options for running a scenario. None of them affects the events of the run.
@@ -66,6 +71,10 @@ pub struct RunOptions {
     pub no_recording_limit: bool,
     /// Takes metric snapshots at regular intervals, for time series charts.
     pub time_series: bool,
+    /// Also records the kinds and hashes of the values in the trace.
+    pub record_types: bool,
+    /// Attributes the time of [`Replications`] to their checkers.
+    pub profile: Option<Arc<CheckerProfile>>,
 }
 
 /// Runs a scenario, evaluates its assertions and explains any violations.
@@ -147,7 +156,11 @@ impl RunOptions {
                 }
                 Level::Full => (true, RECORDED_FULL_MAX, has_sink),
             };
-        Some(RecordingOptions { details, limit: if is_unlimited { usize::MAX } else { limit } })
+        Some(RecordingOptions {
+            details,
+            is_typed: self.record_types,
+            limit: if is_unlimited { usize::MAX } else { limit },
+        })
     }
 
     /// Completes the verdict with the checks that the options request.
@@ -179,6 +192,7 @@ pub struct Replications {
     scenario: Scenario,
     variation: Variation,
     executor: Executor,
+    checker_activity: Option<Arc<AtomicUsize>>,
 }
 
 impl Replications {
@@ -191,7 +205,7 @@ impl Replications {
     /// Creates a runner that evaluates only some assertions.
     pub(crate) fn checking(scenario: Scenario, checks: CheckSelection) -> Replications {
         let variation = Variation { checks, ..Variation::default() };
-        Replications { scenario, variation, executor: Executor::default() }
+        Replications { scenario, variation, executor: Executor::default(), checker_activity: None }
     }
 
     /// Returns the scenario with its current seed.
@@ -219,10 +233,14 @@ impl Replications {
 
     /// Like [`Replications::run`], with additional options.
     pub(crate) fn run_with(&mut self, options: &RunOptions) -> Run {
-        let Replications { scenario, variation, executor } = self;
+        let Replications { scenario, variation, executor, checker_activity } = self;
         let recording = options.recording(scenario, false);
         let probes = Probes {
             time_series: options.time_series,
+            checker_activity: options
+                .profile
+                .as_ref()
+                .map(|it| Arc::clone(checker_activity.get_or_insert_with(|| it.register()))),
             ..recording.map(Probes::recording).unwrap_or_default()
         };
         let run = judge(scenario, executor.execute(scenario, variation, probes));

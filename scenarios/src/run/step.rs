@@ -28,7 +28,7 @@ impl fmt::Display for ExplanationStep {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let indent = if self.is_nested { "  " } else { "" };
         match self.at {
-            Some(at) => write!(f, "{indent}{}  {}", format_instant(at), self.text),
+            Some(at) => write!(f, "{indent}{:>10}  {}", format_instant(at), self.text),
             None => write!(f, "{indent}{}", self.text),
         }
     }

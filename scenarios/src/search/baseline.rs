@@ -1,16 +1,18 @@
-//! Profiles a baseline run without injected faults: the timer durations, which set the protocol's time scale, and the
-//! message kinds on the network.
+//! Profiles a run without injected faults: its timer durations, which set the protocol's time scale, and its sends.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 
-use engine::sim::MessageScript;
 use engine::trace::{TraceEvent, TraceEventKind, TraceSink, ValueInfo};
 use kernel::id::NodeId;
-use kernel::time::SimDuration;
+use kernel::summary::first_word;
+use kernel::time::{SimDuration, SimTime};
 
-/// Maximum number of timer kinds, and of message kinds, to track.
+/// Maximum number of timer kinds to track.
 const KINDS_MAX: usize = 64;
+
+/// Maximum number of multicasts to track per node.
+const MULTICASTS_MAX: usize = 32;
 
 /// The longest timer that sets a time scale: one year. A longer one is not meant to fire.
 const TIMER_MAX: SimDuration = SimDuration::from_secs(365 * 24 * 60 * 60);
@@ -18,66 +20,79 @@ const TIMER_MAX: SimDuration = SimDuration::from_secs(365 * 24 * 60 * 60);
 /// The assumed length of a timeout that a protocol counts in ticks. This is the default of etcd and raft-rs.
 const TICKS_PER_TIMEOUT: u64 = 10;
 
-/// A trace sink that collects the shortest and longest duration of each timer kind, and the kinds of sent messages.
+/// A trace sink that collects the shortest and longest duration of each timer kind, and the activity of each node.
 #[derive(Default)]
 pub(super) struct Baseline {
     timers: BTreeMap<String, (SimDuration, SimDuration)>,
-    messages: BTreeSet<String>,
-    ticks: BTreeSet<String>,
-    sends: BTreeMap<NodeId, u64>,
+    pub(super) nodes: BTreeMap<NodeId, Activity>,
+    values: Vec<ValueInfo>,
+}
+
+/// The effects of one node.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Activity {
+    /// The number of messages to other nodes.
+    pub(super) sends: u64,
+    /// The number of effects of any kind.
+    pub(super) effects: u64,
+    /// The first steps that sent several messages, each with its time and the value of `sends` after it.
+    pub(super) multicasts: Vec<(SimTime, u64)>,
+    /// The input of the last step that sent a message, and the number of its messages.
+    last_step: (u64, u64),
+}
+
+impl Activity {
+    fn count_send(&mut self, event: &TraceEvent) {
+        self.sends += 1;
+        let copies = if self.last_step.0 == event.cause { self.last_step.1 + 1 } else { 1 };
+        self.last_step = (event.cause, copies);
+        if copies > 2 {
+            self.multicasts.pop_if(|it| it.1 + 1 == self.sends);
+        }
+        if copies > 1 && self.multicasts.len() < MULTICASTS_MAX {
+            self.multicasts.push((event.at, self.sends));
+        }
+    }
 }
 
 impl Baseline {
-    /// Returns the largest number of messages that one node sent to others.
-    pub(super) fn sends_max(&self) -> u64 {
-        self.sends.values().copied().max().unwrap_or_default()
-    }
-
-    /// Returns the nonzero timer durations up to [`TIMER_MAX`], and the message kinds as they appear in `network.late` and
-    /// `network.deliver`.
-    pub(super) fn into_timers_and_messages(self) -> (Vec<SimDuration>, Vec<String>) {
-        let durations = self.timers.into_values();
-        let durations = durations.flat_map(|(min, max)| [min, max]);
-        let timers = durations
+    /// Returns the nonzero timer durations up to [`TIMER_MAX`].
+    pub(super) fn timers(&self) -> Vec<SimDuration> {
+        let durations = self.timers.values().flat_map(|(min, max)| [*min, *max]);
+        durations
             .filter(|duration| *duration > SimDuration::ZERO && *duration <= TIMER_MAX)
-            .collect();
-        (timers, self.messages.into_iter().collect())
+            .collect()
     }
 }
 
 impl TraceSink for Baseline {
-    fn describe(&mut self, summary: &str, info: ValueInfo) {
-        if info == ValueInfo::Tick {
-            self.ticks.insert(summary.to_owned());
-        }
+    fn describe(&mut self, values: &[ValueInfo]) {
+        values.clone_into(&mut self.values);
     }
 
     fn write_chunk(&mut self, events: &[TraceEvent], texts: &[String]) -> ControlFlow<()> {
         for event in events {
             match event.kind {
                 TraceEventKind::Arm(text, duration) => {
-                    let kind = MessageScript::kind(&texts[text.0 as usize]);
+                    let kind = first_word(&texts[text.0 as usize]);
                     if let Some((min, max)) = self.timers.get_mut(kind) {
                         (*min, *max) = (duration.min(*min), duration.max(*max));
                     } else if self.timers.len() < KINDS_MAX {
-                        let periods = if self.ticks.contains(&texts[text.0 as usize]) {
-                            TICKS_PER_TIMEOUT
-                        } else {
-                            1
-                        };
-                        let range = (duration, duration.saturating_mul(periods));
-                        self.timers.insert(kind.to_owned(), range);
+                        let is_tick = self.values.get(text.0 as usize) == Some(&ValueInfo::Tick);
+                        let periods = if is_tick { TICKS_PER_TIMEOUT } else { 1 };
+                        self.timers
+                            .insert(kind.to_owned(), (duration, duration.saturating_mul(periods)));
                     }
                 }
-                TraceEventKind::Send { to, text, .. } if to != event.node => {
-                    *self.sends.entry(event.node).or_default() += 1;
-                    let kind = MessageScript::kind(&texts[text.0 as usize]);
-                    if !self.messages.contains(kind) && self.messages.len() < KINDS_MAX {
-                        self.messages.insert(kind.to_owned());
-                    }
+                TraceEventKind::Send { to, .. } if to != event.node => {
+                    self.nodes.entry(event.node).or_default().count_send(event)
                 }
-                _ => {}
+                TraceEventKind::Deliver(_)
+                | TraceEventKind::Persist(_)
+                | TraceEventKind::Mark(_) => (),
+                _ => continue,
             }
+            self.nodes.entry(event.node).or_default().effects += 1;
         }
         ControlFlow::Continue(())
     }

@@ -1,21 +1,22 @@
 //! Configures random fault injection within the protocol's fault model.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use super::policy::Policy;
-use base::link::tcp::Segment;
 use engine::sim::FaultDuration;
-use kernel::message_kinds::message_kinds;
+use kernel::id::NodeId;
 use kernel::protocol_spec::FaultModel;
 use kernel::time::SimDuration;
 
-use super::baseline::Baseline;
+use super::baseline::{Activity, Baseline};
+use super::perturbation::Perturbation;
 use super::timed_faults::TimedFaults;
 use crate::format::LinkGuarantee;
 use crate::format::{
     AssertionKind, ChaosSettings, FaultFamily, FaultTolerance, LinkSpec, Scenario,
 };
-use crate::run::{Run, RunOptions, evaluate_into};
+use crate::run::{CheckSelection, Replications, Run, RunOptions, evaluate_into, percentile};
 use crate::syntax::resolved::RonValue;
 
 /// A generator of random faults for one scenario.
@@ -55,21 +56,22 @@ pub struct Chaos {
     pub(super) latency_bound: SimDuration,
     /// Whether the scenario sets `network.between`.
     pub(super) has_link_overrides: bool,
-    /// Whether the protocol writes to disk.
-    pub(super) writes_to_disk: bool,
+    /// The largest number of writes in any profiled run.
+    pub(super) writes: u64,
     /// Whether the network may lose and duplicate messages. This is false for assumed links.
     pub(super) is_fair_loss: bool,
-    /// The largest number of messages that one node sent in the baseline run.
+    /// The activity of each node in the baseline run.
+    pub(super) activity: Arc<BTreeMap<NodeId, Activity>>,
+    /// The largest numbers of sends and of effects of one node in the baseline run.
     pub(super) sends_max: u64,
-    /// The message kinds that can trigger a fault. The entries of `marks` can also trigger faults.
-    pub(super) kinds: Vec<&'static str>,
-    pub(super) marks: Vec<&'static str>,
-    /// The message kinds that were sent in the baseline run.
-    pub(super) baseline_kinds: Vec<&'static str>,
+    pub(super) effects_max: u64,
+    /// The message kinds and the marks of the profiled runs, each with its largest count in one run.
+    pub(super) kinds: Vec<(&'static str, u64)>,
+    pub(super) marks: Vec<(&'static str, u64)>,
+    /// The protocol's message kinds that no profiled run sent.
+    pub(super) unseen_kinds: Vec<&'static str>,
     /// The timer durations of the baseline run.
     pub(super) timers: Vec<SimDuration>,
-    /// The message kinds of the baseline run, as they appear in `network.late`.
-    pub(super) messages: Vec<String>,
     /// The string arguments of the workload, which a Byzantine node can replace.
     pub(super) payloads: Vec<String>,
     /// The generator for a black box, which replaces the general one.
@@ -95,13 +97,24 @@ impl Chaos {
     }
 
     /// Creates a generator from the settings of a scenario's `Chaos(..)` or of the command line.
+    ///
+    /// The fault model decides which faults are injected. A run without faults and a few runs with faults only show where
+    /// and when to inject them.
     #[must_use]
     pub fn new(scenario: &Scenario, settings: &ChaosSettings) -> Chaos {
+        Chaos::profile(scenario, settings, Policy::of(scenario).profiled_runs)
+    }
+
+    /// Like [`Chaos::new`], with the number of runs with faults.
+    pub(super) fn profile(
+        scenario: &Scenario,
+        settings: &ChaosSettings,
+        faulty_runs: u64,
+    ) -> Chaos {
         let (families, faulty) = (&settings.families, settings.max_faulty);
         let mut profile = Baseline::default();
-        let options = RunOptions { record_all: true, ..RunOptions::default() };
+        let options = RunOptions { record_all: true, record_types: true, ..RunOptions::default() };
         let baseline = evaluate_into(scenario, options, &mut profile);
-        let counters = &baseline.metrics.counters;
         let is_authenticated = scenario.links.is_authenticated();
         // A protocol guarantees nothing under message loss if its links are weaker than it requires.
         let may_lose = !matches!(scenario.links, LinkSpec::Weaker(_));
@@ -114,10 +127,7 @@ impl Chaos {
         let is_single_node = nodes < 2;
         // An explicit `faulty` enables faults outside the protocol's fault model.
         let overrides_tolerance = faulty.is_some();
-        // A protocol that persists state is assumed to support restarts, even if it does not declare the
-        // crash-recovery model.
-        let recovers = scenario.protocol.entry.info.fault_model == FaultModel::CrashRecovery
-            || counters.writes > 0;
+        let model = scenario.fault_model();
         let loses_messages_at_restart = scenario.links.is_tcp()
             && scenario.protocol.entry.required_links != LinkGuarantee::FairLoss;
         let is_black_box = Policy::of(scenario).uses_only_timed_faults;
@@ -139,27 +149,40 @@ impl Chaos {
             {
                 Some("the scenario has only one node")
             }
-            FaultFamily::Disks if counters.writes == 0 => {
-                Some("the protocol does not write to disk")
-            }
+
             _ if overrides_tolerance => None,
             _ if !settings.is_explicit
                 && scenario.fault_assumptions().exclusion_reason(family).is_some() =>
             {
                 scenario.fault_assumptions().exclusion_reason(family)
             }
-            FaultFamily::Restarts if !recovers && !settings.is_explicit => Some(
-                "the protocol does not declare the crash-recovery model (`--chaos restarts` injects them anyway)",
-            ),
-            FaultFamily::Restarts if loses_messages_at_restart && !settings.is_explicit => Some(
-                "TCP loses messages when a node restarts (`--chaos restarts` injects them anyway)",
-            ),
+            FaultFamily::Restarts
+                if model != FaultModel::CrashRecovery && !settings.is_explicit =>
+            {
+                Some(
+                    "the fault model is not crash-recovery (a scenario can state `fault_model: CrashRecovery`)",
+                )
+            }
+            FaultFamily::Restarts
+                if loses_messages_at_restart
+                    && !settings.is_explicit
+                    && scenario.stated_fault_model.is_none() =>
+            {
+                Some(
+                    "TCP loses messages when a node restarts (`--chaos restarts` injects them anyway)",
+                )
+            }
             FaultFamily::Losses | FaultFamily::Partitions if !may_lose => Some(
                 "the links are weaker than the protocol requires (`--faulty 1` injects them anyway)",
             ),
             FaultFamily::Byzantine if !is_authenticated => Some("the links are not authenticated"),
-            FaultFamily::Byzantine if tolerance.is_none() => {
-                Some("the protocol does not declare Byzantine fault tolerance")
+            FaultFamily::Byzantine
+                if tolerance.is_none()
+                    || model != FaultModel::Byzantine && !settings.is_explicit =>
+            {
+                Some(
+                    "the fault model has no Byzantine nodes (a scenario can state `fault_model: Byzantine`)",
+                )
             }
             _ => None,
         };
@@ -170,8 +193,7 @@ impl Chaos {
                 Some(reason) => skipped_families.push((*family, reason)),
             }
         }
-        let sends_max = profile.sends_max();
-        let (mut timers, messages) = profile.into_timers_and_messages();
+        let mut timers = profile.timers();
         // The timers of a program include those of its runtime and its clients, so they reveal no time scale.
         if Policy::of(scenario).has_processes {
             timers.clear();
@@ -184,26 +206,15 @@ impl Chaos {
             false => horizon,
         };
         let max_latency = scenario.network.latency.sampler();
-        let max_latency =
-            max_latency.map_or(SimDuration::ZERO, |distribution| distribution.upper_bound());
-        let mut marks: Vec<&'static str> = baseline.marks.keys().copied().collect();
-        // The parser rejects a trigger on an undeclared mark.
-        let declared_marks = scenario.protocol.entry.mark_names();
-        marks.retain(|mark| declared_marks.contains(mark));
-        let baseline_kinds: Vec<&str> = counters.kinds.iter().map(|(kind, _)| kind).collect();
-        let mut kinds = scenario.protocol.entry.message_kinds();
-        // Triggers on the segments of TCP would be wasted in a scenario that has no connections.
-        if let Some(kinds) =
-            kinds.as_mut().filter(|_| !baseline_kinds.contains(&Segment::<()>::opening_kind()))
-        {
-            let segments = message_kinds::<Segment<()>>().unwrap_or_default();
-            kinds.retain(|kind| !segments.contains(kind) || baseline_kinds.contains(kind));
-        }
+        // The maximum of a distribution with a long tail is not a latency with which a protocol can make progress.
+        let max_latency = max_latency.map_or(SimDuration::ZERO, |it| {
+            it.upper_bound().min(percentile(&it, 98).saturating_mul(2))
+        });
         let mut already_faulty: Vec<u32> = baseline.faulty_nodes.iter().map(|it| it.0).collect();
         if overrides_tolerance || already_faulty.len() > max_faulty as usize {
             already_faulty.clear();
         }
-        Chaos {
+        let mut chaos = Chaos {
             settings: settings.clone(),
             varies_settings: false,
             families: enabled,
@@ -223,18 +234,61 @@ impl Chaos {
                 .min(scenario.stop.events),
             latency_bound: max_latency.clamp(SimDuration::from_micros(1), horizon),
             has_link_overrides: !scenario.network.overrides.is_empty(),
-            writes_to_disk: counters.writes > 0,
-            sends_max,
+            writes: 0,
+            sends_max: profile.nodes.values().map(|it| it.sends).max().unwrap_or_default(),
+            effects_max: profile.nodes.values().map(|it| it.effects).max().unwrap_or_default(),
+            activity: Arc::new(profile.nodes),
             is_fair_loss: !scenario.links.is_assumed(),
-            kinds: kinds.unwrap_or_else(|| baseline_kinds.clone()),
-            baseline_kinds,
-            marks,
+            kinds: Vec::new(),
+            marks: Vec::new(),
+            unseen_kinds: (scenario.protocol.entry.own_message_kinds)().unwrap_or_default(),
             timers,
-            messages,
             payloads: workload_payloads(scenario),
             timed_faults: is_black_box.then(|| TimedFaults::new(scenario)),
             hosting_error: baseline.hosting_error().map(str::to_owned),
+        };
+        chaos.learn(scenario, &baseline);
+        for number in (0..faulty_runs).take_while(|_| baseline.panicked.is_none()) {
+            let mut faulty = scenario.clone();
+            chaos.apply(chaos.generate_profiled_run(number), scenario, &mut faulty);
+            let run = Replications::checking(faulty, CheckSelection::NONE).run();
+            chaos.learn(scenario, &run);
         }
+        if chaos.writes == 0
+            && !scenario.declares_disk()
+            && chaos.families.contains(&FaultFamily::Disks)
+        {
+            chaos.families.retain(|it| *it != FaultFamily::Disks);
+            chaos
+                .skipped_families
+                .push((FaultFamily::Disks, "the protocol does not write to disk"));
+        }
+        chaos
+    }
+
+    pub(super) fn with_extended_horizon(&self) -> Chaos {
+        Chaos { horizon: self.extended_horizon, ..self.clone() }
+    }
+
+    /// Adds the message kinds, the marks and the writes of a run.
+    fn learn(&mut self, scenario: &Scenario, run: &Run) {
+        let add = |all: &mut Vec<(&'static str, u64)>, name, count: u64| match all
+            .binary_search_by_key(&name, |it| it.0)
+        {
+            Ok(index) => all[index].1 = all[index].1.max(count),
+            Err(index) => all.insert(index, (name, count)),
+        };
+        let counters = &run.metrics.counters;
+        for (kind, count) in counters.kinds.iter().filter(|(_, count)| count.to_others > 0) {
+            add(&mut self.kinds, kind, count.to_others);
+            self.unseen_kinds.retain(|it| *it != kind);
+        }
+        // The parser rejects a trigger on an undeclared mark.
+        let declared = scenario.protocol.entry.mark_names();
+        for (name, mark) in run.marks.iter().filter(|(name, _)| declared.contains(name)) {
+            add(&mut self.marks, name, mark.count);
+        }
+        self.writes = self.writes.max(counters.writes);
     }
 
     /// Makes the search vary protocol settings and workloads in addition to faults. It samples the settings that the
@@ -249,6 +303,42 @@ impl Chaos {
     #[must_use]
     pub fn skipped_families(&self) -> &[(FaultFamily, &'static str)] {
         &self.skipped_families
+    }
+
+    /// Returns the fault families that are injected.
+    #[must_use]
+    pub fn families(&self) -> &[FaultFamily] {
+        &self.families
+    }
+
+    /// Returns whether any profiled run wrote to disk.
+    #[must_use]
+    pub const fn writes_to_disk(&self) -> bool {
+        self.writes > 0
+    }
+
+    /// Removes the random crashes that made more nodes faulty than the protocol tolerates, because others had not recovered yet.
+    /// Returns whether `scenario` has changed, so that its `run` must be repeated.
+    pub(super) fn remove_excess_crashes(
+        &self,
+        base: &Scenario,
+        scenario: &mut Scenario,
+        run: &Run,
+    ) -> bool {
+        let first = base.fixed_fault_count();
+        let excess = run
+            .excess_crashes
+            .iter()
+            .map(|it| *it as usize)
+            .filter(|it| *it >= first && !self.overrides_tolerance);
+        let excess = BTreeSet::from_iter(excess);
+        excess.iter().rev().for_each(|it| drop(scenario.faults.remove(*it)));
+        for (index, fault) in
+            scenario.faults.iter_mut().enumerate().skip(first).filter(|_| !excess.is_empty())
+        {
+            (fault.index, fault.text) = (index, String::new());
+        }
+        !excess.is_empty()
     }
 
     /// Returns whether no fault family applies.
@@ -268,8 +358,16 @@ impl Chaos {
     /// Turns `scenario`, a copy of `base` or an earlier run of it, into the run for its seed. Random faults replace
     /// `Chaos(..)`. Returns whether the result is known to be valid, so that the parser need not check it.
     pub(super) fn inject(&self, base: &Scenario, scenario: &mut Scenario) -> bool {
+        self.apply(self.generate(scenario.seed), base, scenario)
+    }
+
+    fn apply(
+        &self,
+        mut perturbation: Perturbation,
+        base: &Scenario,
+        scenario: &mut Scenario,
+    ) -> bool {
         scenario.stop.events = self.event_limit;
-        let mut perturbation = self.generate(scenario.seed);
         for (name, _) in base.protocol.entry.info.unsupported_faults {
             perturbation.faults.retain(|it| it.kind.name() != *name);
         }

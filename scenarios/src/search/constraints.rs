@@ -9,7 +9,7 @@ use super::policy::Policy;
 use kernel::time::SimDuration;
 
 use super::failure::Failure;
-use crate::format::{FaultFamily, Scenario, Timing};
+use crate::format::{FaultFamily, FaultModel, Scenario, Timing};
 use crate::run::Run;
 
 /// The fault families that an explicit schedule imitates when it delays timers and messages.
@@ -25,6 +25,9 @@ pub(super) struct Constraints {
     pub(super) policy: Policy,
     /// Whether the original run exceeded the protocol's fault tolerance.
     allows_too_many_faulty: bool,
+    /// The number of nodes that each faulty node requires, if the original run had that many and its fault tolerance is a claim
+    /// that does not shrink with the cluster. No protocol tolerates more faulty nodes than that.
+    nodes_per_faulty: usize,
     /// Whether the property is guaranteed only in fault-free runs, and the original run was one.
     requires_fault_free_run: bool,
     /// The marks of the original run. A new warning mark, such as an expired timeout, indicates a different cause.
@@ -60,6 +63,13 @@ impl Constraints {
             allows_late_timers: !relies_on_timing || delays_timers(scenario),
             policy: Policy::of(scenario),
             allows_too_many_faulty: run.too_many_faulty.is_some(),
+            nodes_per_faulty: Some(match scenario.fault_model() {
+                FaultModel::Byzantine => 3,
+                _ if scenario.stated_fault_model.is_some_and(|it| it.max_faulty.is_some()) => 2,
+                _ => 0,
+            })
+            .filter(|it| it * run.faulty_nodes.len() < scenario.nodes as usize)
+            .unwrap_or_default(),
             requires_fault_free_run: is_fault_free_only && is_fault_free(run),
             marks: run.marks.keys().copied().collect(),
             stall: (failure.is_liveness() && !is_late(run, &failure.property)).then(|| Stall {
@@ -75,6 +85,7 @@ impl Constraints {
             !self.marks.contains(*name) && candidate.protocol.entry.warning_mark(name).is_some()
         };
         (self.allows_too_many_faulty || run.too_many_faulty.is_none())
+            && self.nodes_per_faulty * run.faulty_nodes.len() < candidate.nodes as usize
             && (!self.requires_fault_free_run || is_fault_free(run))
             && !run.marks.keys().any(is_new_warning)
             && self.stall.as_ref().is_none_or(|stall| stall.is_reproduced(candidate, run))

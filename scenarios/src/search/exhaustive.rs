@@ -446,7 +446,6 @@ fn confirm(
         runs: 1,
         deliveries: run.metrics.counters.received,
         is_minimal: true,
-        original_failure: failure.clone(),
         failure,
         tree: tree.without_defaults(),
     })

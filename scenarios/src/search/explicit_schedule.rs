@@ -17,7 +17,8 @@ use super::requests::{expand_workload, redirect_request};
 use super::schedule::{EditedSchedule, RunSchedule};
 use super::shrink::Shrinker;
 use crate::format::{
-    FaultDefinition, FaultDuration, NodeSet, Scenario, TraceLevel as Level, TriggerSpec,
+    FaultDefinition, FaultDuration, NodeSet, Scenario, TraceLevel as Level, TriggerEvent,
+    TriggerSpec,
 };
 use crate::syntax::resolved::RonValue;
 
@@ -38,6 +39,15 @@ const REPLACEMENT_STEPS_MAX: usize = 48;
 
 /// Maximum length of a list of deliveries, if the constraints limit it.
 const LISTED_DELIVERIES_MAX: u64 = 40;
+
+/// The way in which an explicit schedule repeats a crash that interrupted a step.
+#[derive(Clone, Copy, PartialEq)]
+enum CrashPoint {
+    AfterStep,
+    BeforeStep,
+    /// After the same message, if the step had sent one.
+    AfterSend,
+}
 
 impl Shrinker<'_> {
     /// Runs a scenario and returns three things: the schedule up to the violation, the trace, and the number of the
@@ -73,7 +83,7 @@ impl Shrinker<'_> {
         *network.expand_default() =
             RonValue::Struct(String::new(), kept.chain([("deliver", messages)]).collect());
         tree.set("trace", RonValue::Leaf("Off".to_owned()));
-        self.test_candidate(&tree)
+        self.test_equivalent(&tree)
     }
 
     /// Lists the deliveries explicitly, if that preserves the failure, and then reduces the scenario.
@@ -85,7 +95,12 @@ impl Shrinker<'_> {
         for with_times in [true, false, true] {
             if let Some(explicit) = self.with_explicit_deliveries(tree, with_times) {
                 *tree = explicit;
+                // A partition would otherwise remain, and replace the list.
+                while self.remove_fault_by_content(tree) {}
                 self.reduce(tree);
+                while self.remove_fault_by_content(tree) {
+                    self.reduce(tree);
+                }
                 if with_times {
                     break;
                 }
@@ -124,8 +139,10 @@ impl Shrinker<'_> {
         }
         self.remove_steps(&mut explicit);
         loop {
+            while self.remove_fault_by_content(&mut explicit) {}
             self.reduce(&mut explicit);
-            if !self.remove_steps(&mut explicit)
+            if !self.remove_fault_by_content(&mut explicit)
+                && !self.remove_steps(&mut explicit)
                 && !self.replace_deliveries(&mut explicit)
                 && !self.bypass_forwarding(&mut explicit)
                 && self.shrink_quorum(&mut explicit).is_none()
@@ -160,8 +177,12 @@ impl Shrinker<'_> {
         let events = trace.events.iter();
         let events: Vec<&TraceEvent> = events.take_while(|event| event.id <= until).collect();
         for &stretch in stretches {
-            // Approximate a crash in the middle of a step by a crash right after or right before that step.
-            for crash in [Some(1), Some(0), None] {
+            for crash in [
+                Some(CrashPoint::AfterStep),
+                Some(CrashPoint::BeforeStep),
+                Some(CrashPoint::AfterSend),
+                None,
+            ] {
                 let mut tree = scenario.tree();
                 let explicit = schedule.without_steps(&BTreeSet::new(), stretch);
                 apply_schedule(&mut tree, explicit);
@@ -173,8 +194,8 @@ impl Shrinker<'_> {
                     };
                     tree.set("workload", workload);
                 }
-                if let Some(offset) = crash {
-                    let fault_list = explicit_faults(&scenario, &events, offset);
+                if let Some(point) = crash {
+                    let fault_list = explicit_faults(&scenario, &events, point);
                     tree.set("faults", fault_list);
                 }
                 if let Some(faults) = tree.field_mut("faults") {
@@ -184,7 +205,7 @@ impl Shrinker<'_> {
                     stretch_times(stop, stretch);
                 }
                 tree.set("trace", RonValue::Leaf("Off".to_owned()));
-                if let Some(explicit) = self.test_candidate(&tree) {
+                if let Some(explicit) = self.test_equivalent(&tree) {
                     return Some(explicit);
                 }
             }
@@ -332,7 +353,7 @@ impl Shrinker<'_> {
     }
 }
 
-/// Writes an edited schedule into the scenario, and deletes the jobs of removed requests.
+/// Writes an edited schedule into the scenario, deletes the jobs of removed requests, and adjusts the crashes that count sends.
 fn apply_schedule(tree: &mut RonValue, edited: EditedSchedule) {
     let (messages, timers) = (RonValue::texts(&edited.messages), RonValue::texts(&edited.timers));
     // Preserve the FIFO order of links if the network guarantees it.
@@ -343,6 +364,15 @@ fn apply_schedule(tree: &mut RonValue, edited: EditedSchedule) {
     let timing = RonValue::Struct("Scripted".to_owned(), vec![("timers", timers)]);
     tree.set("network", network);
     tree.set("timing", timing);
+    for (fault, sends) in edited.crashes {
+        if let Some(RonValue::List(faults)) = tree.field_mut("faults")
+            && let Some(RonValue::Tuple(name, count)) =
+                faults.get_mut(fault as usize).and_then(|it| it.field_mut("when"))
+            && name == "AfterSends"
+        {
+            *count = vec![RonValue::Leaf(sends.to_string())];
+        }
+    }
     if let Some(RonValue::List(jobs)) = tree.field_mut("workload").map(RonValue::expand_default)
         && jobs.len() == edited.requests.len()
     {
@@ -374,17 +404,31 @@ fn stretch_times(value: &mut RonValue, stretch: u64) {
 
 /// Returns the fault list for an explicit schedule: each recorded crash at its time, and the faults that do more than
 /// delay events.
-fn explicit_faults(scenario: &Scenario, events: &[&TraceEvent], offset: u64) -> RonValue {
+fn explicit_faults(scenario: &Scenario, events: &[&TraceEvent], point: CrashPoint) -> RonValue {
     let faults = scenario.faults.iter();
     let kept = faults.filter(|fault| fault.kind.traits().stays_in_schedule);
     let mut all: Vec<FaultDefinition> = kept.map(|fault| fault.definition.clone()).collect();
     let mut down: BTreeMap<NodeId, (usize, u64)> = BTreeMap::new();
+    // The number of messages that each node has sent, and the input that caused the last one.
+    let mut sends: BTreeMap<NodeId, (u64, u64)> = BTreeMap::new();
     for event in events {
         match event.kind {
+            TraceEventKind::Send { to, .. } if to != event.node => {
+                let (count, input) = sends.entry(event.node).or_default();
+                (*count, *input) = (*count + 1, event.cause);
+            }
             TraceEventKind::Crash(_) => {
-                let at = event.at.as_nanos().saturating_add(offset);
+                let last_send = sends.get(&event.node).filter(|it| {
+                    point == CrashPoint::AfterSend && event.cause > 0 && it.1 == event.cause
+                });
+                let at = event.at.as_nanos().saturating_add(u64::from(
+                    point != CrashPoint::BeforeStep && last_send.is_none(),
+                ));
                 down.insert(event.node, (all.len(), at));
-                let trigger = TriggerSpec::At(SimDuration::from_nanos(at));
+                let trigger = last_send
+                    .map_or(TriggerSpec::At(SimDuration::from_nanos(at)), |it| {
+                        TriggerSpec::When(TriggerEvent::AfterSends(it.0))
+                    });
                 all.push(crash(NodeSet::One(event.node.0)).starting(trigger));
             }
             TraceEventKind::Recover(_) => {

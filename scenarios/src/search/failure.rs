@@ -66,7 +66,8 @@ impl Failure {
     }
 
     /// Returns whether `other` is the same failure, and needs all of its classes of fault and more.
-    pub(super) fn needs_less_than(&self, other: &Failure) -> bool {
+    #[must_use]
+    pub fn needs_less_than(&self, other: &Failure) -> bool {
         (&self.property, &self.kind) == (&other.property, &other.kind)
             && self.needs.len() < other.needs.len()
             && self.needs.iter().all(|it| other.needs.contains(it))

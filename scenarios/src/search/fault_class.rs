@@ -58,19 +58,26 @@ fn classes_in(scenario: &Scenario, run: &Run) -> Vec<FaultClass> {
 /// Returns whether a run has `failure` and still needs its classes of fault, so that shrinking cannot turn a rare bug
 /// into a frequent one.
 pub(super) fn fails_for_same_reason(scenario: &Scenario, run: &Run, failure: &Failure) -> bool {
+    failure.occurs_in(run) && remaining_needs(scenario, run, failure) == failure.needs
+}
+
+/// Returns those of the classes of fault of `failure` that a run with this failure still needs.
+pub(super) fn remaining_needs(
+    scenario: &Scenario,
+    run: &Run,
+    failure: &Failure,
+) -> Vec<FaultClass> {
     // Any fault changes the timing of a black box, so its failure can appear to need more than it does.
-    if failure.needs.is_empty()
-        || Policy::of(scenario).uses_only_timed_faults
-        || !failure.occurs_in(run)
-    {
-        return failure.occurs_in(run);
+    if failure.needs.is_empty() || Policy::of(scenario).uses_only_timed_faults {
+        return failure.needs.clone();
     }
     let mut found = [failure.clone()];
     classify(scenario, run, &mut found);
     // A rerun cannot remove the duplicates that a script lists.
     let has_listed_duplicates =
         scenario.network.delivery_script.is_some() && run.metrics.counters.duplicated > 0;
-    failure.needs.iter().all(|class| {
+    let is_needed = |class: &FaultClass| {
         found[0].needs.contains(class) || *class == FaultClass::Duplication && has_listed_duplicates
-    })
+    };
+    failure.needs.iter().copied().filter(is_needed).collect()
 }

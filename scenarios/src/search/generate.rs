@@ -1,4 +1,4 @@
-//! Generates the random faults of a run: either a few faults from a random subset of the families, or a fault storm.
+//! Generates the random faults of a run: a few faults from a random subset of the families, a fault storm, or rounds of faults.
 
 use kernel::id::NodeId;
 use kernel::time::SimDuration;
@@ -12,6 +12,11 @@ use crate::format::{
     Skew, TriggerEvent, TriggerSpec,
 };
 
+/// The shares of the runs that have rounds of faults, and a fault storm. The others have a few faults. Each kind of run finds
+/// bugs that the other two miss.
+const ROUNDS_PERCENT: u64 = 35;
+const STORMS_PERCENT: u64 = 40;
+
 /// Maximum number of nodes that are assigned a priority.
 const PRIORITIZED_NODES_MAX: u32 = 5;
 
@@ -22,19 +27,10 @@ impl Chaos {
         if let Some(timed) = &self.timed_faults {
             return timed.generate(&self.families, &mut rng);
         }
-        let mut perturbation = if self.extended_horizon > self.horizon && rng.below(2) == 0 {
-            let mut longer = self.clone();
-            longer.horizon = self.extended_horizon;
-            longer.generate_within_horizon(run, &mut rng)
-        } else {
-            self.generate_within_horizon(run, &mut rng)
-        };
-        for fault in &mut perturbation.faults {
-            if let FaultKind::Crash { loses, .. } = &mut fault.kind {
-                *loses = self.lost_receivers(&mut rng);
-            }
+        if self.extended_horizon > self.horizon && rng.one_in(2) {
+            return self.with_extended_horizon().generate_within_horizon(run, &mut rng);
         }
-        perturbation
+        self.generate_within_horizon(run, &mut rng)
     }
 
     /// Selects the receivers that get none of a crashed node's undelivered messages: none, all or a random subset.
@@ -43,21 +39,36 @@ impl Chaos {
             0 => None,
             1 => Some(NodeSet::All),
             _ => {
-                let nodes: Vec<u32> = (0..self.nodes).filter(|_| rng.below(2) == 0).collect();
+                let nodes: Vec<u32> = (0..self.nodes).filter(|_| rng.one_in(2)).collect();
                 (!nodes.is_empty()).then_some(NodeSet::List(nodes))
             }
         })
     }
 
     fn generate_within_horizon(&self, run: u64, rng: &mut FaultRng) -> Perturbation {
-        if rng.below(2) == 0
-            && let Some(perturbation) = self.generate_storm(rng)
+        let choice = rng.below(100);
+        if choice < ROUNDS_PERCENT
+            && let Some(perturbation) = self.generate_rounds(rng)
         {
             return perturbation;
         }
+        let storm = (ROUNDS_PERCENT..ROUNDS_PERCENT + STORMS_PERCENT)
+            .contains(&choice)
+            .then(|| self.generate_storm(rng))
+            .flatten();
+        let mut perturbation = storm.unwrap_or_else(|| self.generate_few_faults(run));
+        for fault in &mut perturbation.faults {
+            if let FaultKind::Crash { loses: loses @ LostReceivers(None), .. } = &mut fault.kind {
+                *loses = self.lost_receivers(rng);
+            }
+        }
+        perturbation
+    }
+
+    fn generate_few_faults(&self, run: u64) -> Perturbation {
         let mut rng = FaultRng::new(run, 0);
         let mut families = self.families.clone();
-        families.retain(|_| rng.below(2) == 0);
+        families.retain(|_| rng.one_in(2));
         if families.is_empty() && !self.families.is_empty() {
             families.push(*rng.choose(&self.families));
         }
@@ -71,7 +82,7 @@ impl Chaos {
 
     /// Gives all messages a random latency until the global stabilization time.
     pub(super) fn delay_all(&self, rng: &mut FaultRng, perturbation: &mut Perturbation) {
-        let max = match self.timers.is_empty() || rng.below(4) == 0 {
+        let max = match self.timers.is_empty() || rng.one_in(4) {
             true => self.random_duration(rng),
             false => {
                 let quarter = rng.choose(&self.timers).as_nanos() / 4;
@@ -113,16 +124,22 @@ impl Chaos {
         let count = 1 + rng.below(3);
         match family {
             FaultFamily::Crashes => {
-                for node in faulty_nodes {
-                    faults.push(crash(NodeSet::One(*node)).starting(self.node_trigger(rng)));
-                }
+                let chain =
+                    if rng.one_in(3) { self.crash_chain(faulty_nodes, rng) } else { Vec::new() };
+                let others = &faulty_nodes[chain.len()..];
+                faults.extend(chain);
+                faults.extend(
+                    others
+                        .iter()
+                        .map(|node| crash(NodeSet::One(*node)).starting(self.node_trigger(rng))),
+                );
             }
             FaultFamily::Restarts => {
                 for _ in 0..count {
                     let (trigger, duration) = (self.node_trigger(rng), self.random_duration(rng));
                     let node = self.random_target(&trigger, rng);
                     let may_fail = matches!(&node, NodeSet::One(id) if faulty_nodes.contains(id));
-                    let disk = match self.overrides_tolerance && may_fail && rng.below(2) == 0 {
+                    let disk = match self.overrides_tolerance && may_fail && rng.one_in(2) {
                         true => DiskAfterCrash::Lost,
                         false => DiskAfterCrash::Durable,
                     };
@@ -146,7 +163,7 @@ impl Chaos {
             }
             FaultFamily::Delays => {
                 // Delay either all messages or only those on a few links, which reorders them relative to the others.
-                if rng.below(2) == 0 {
+                if rng.one_in(2) {
                     return self.delay_all(rng, perturbation);
                 }
                 let links = (0..count).map(|_| {
@@ -159,7 +176,7 @@ impl Chaos {
                 perturbation.stabilization = Some((self.horizon, self.latency_bound));
             }
             FaultFamily::TargetedDelays => {
-                if rng.below(2) == 0 && !perturbation.changes_links() && !self.has_link_overrides {
+                if rng.one_in(2) && !perturbation.changes_links() && !self.has_link_overrides {
                     perturbation.links = self.random_priorities(rng);
                 }
                 for _ in 0..=count {
@@ -182,7 +199,7 @@ impl Chaos {
             FaultFamily::Clocks => faults.extend((0..count).map(|_| self.clock_fault(rng))),
             FaultFamily::Disks => faults.extend(self.disk_fault(faulty_nodes, rng)),
             FaultFamily::Byzantine => {
-                if rng.below(3) == 0
+                if rng.one_in(3)
                     && let Some(collusion) = self.collusion(faulty_nodes, rng)
                 {
                     return faults.push(collusion);
@@ -194,11 +211,39 @@ impl Chaos {
         }
     }
 
+    /// Crashes the first of `nodes` within a multicast that reaches only the second, which crashes within its next multicast,
+    /// and so on. This is the execution from the lower bound of f + 1 rounds (Lynch 1996, section 6.7). The chain ends early at
+    /// a node that has no later multicast in the baseline run.
+    fn crash_chain(&self, nodes: &[u32], rng: &mut FaultRng) -> Vec<FaultDefinition> {
+        let mut previous = None;
+        let link = |(index, &node): (usize, &u32)| {
+            let multicasts = &self.activity.get(&NodeId(node))?.multicasts;
+            let later = &multicasts[multicasts.partition_point(|it| Some(it.0) <= previous)..];
+            let position = if index == 0 {
+                rng.count(1, later.len() as u64) - 1
+            } else {
+                u64::from(rng.one_in(4))
+            };
+            let &(at, sends) = later.get(usize::try_from(position).ok()?)?;
+            previous = Some(at);
+            let reached =
+                nodes.get(index + 1).copied().unwrap_or_else(|| self.other_node(node, rng));
+            let others = Vec::from_iter((0..self.nodes).filter(|it| ![node, reached].contains(it)));
+            let loses = LostReceivers((!others.is_empty()).then_some(NodeSet::List(others)));
+            let kind =
+                FaultKind::Crash { node: NodeSet::One(node), disk: DiskAfterCrash::Durable, loses };
+            Some(
+                FaultDefinition::new(kind)
+                    .starting(TriggerSpec::When(TriggerEvent::AfterSends(sends))),
+            )
+        };
+        nodes.iter().enumerate().map_while(link).collect()
+    }
+
     /// Generates loss until the horizon, either independent or in bursts. If the user overrode the fault tolerance, a faulty
     /// node may omit messages instead.
     fn loss(&self, faulty_nodes: &[u32], rng: &mut FaultRng) -> FaultDefinition {
-        let node =
-            if rng.below(3) == 0 { NodeSet::All } else { NodeSet::One(rng.node(self.nodes)) };
+        let node = if rng.one_in(3) { NodeSet::All } else { NodeSet::One(rng.node(self.nodes)) };
         let (p, never) = (rng.probability(), Probability::NEVER);
         let kind = match rng.below(3) {
             0 if self.overrides_tolerance && !faulty_nodes.is_empty() => {
@@ -217,10 +262,10 @@ impl Chaos {
         FaultDefinition::new(kind).starting(TriggerSpec::At(SimDuration::ZERO)).until(self.horizon)
     }
 
-    /// Splits the nodes into two or, less often, three random groups.
-    fn random_groups(&self, rng: &mut FaultRng) -> Vec<NodeSet> {
+    /// Splits at least three nodes into two random groups or, less often, into any number of groups.
+    pub(super) fn random_groups(&self, rng: &mut FaultRng) -> Vec<NodeSet> {
         let mut nodes: Vec<u32> = (0..self.nodes).collect();
-        let count = if rng.below(4) == 0 { 3 } else { 2 };
+        let count = if rng.one_in(4) { rng.log_uniform(3, self.nodes.into()) } else { 2 };
         let mut groups: Vec<Vec<u32>> =
             (0..count).map(|_| vec![nodes.swap_remove(rng.index(&nodes))]).collect();
         for node in nodes {
@@ -236,7 +281,7 @@ impl Chaos {
     fn partition(&self, faulty_nodes: &[u32], rng: &mut FaultRng) -> FaultDefinition {
         let (node, other) = (rng.node(self.nodes), rng.node(self.nodes));
         let (trigger, duration) = (self.global_trigger(rng), self.random_duration(rng));
-        if self.overrides_tolerance && !faulty_nodes.is_empty() && rng.below(2) == 0 {
+        if self.overrides_tolerance && !faulty_nodes.is_empty() && rng.one_in(2) {
             return isolate(NodeSet::One(*rng.choose(faulty_nodes))).starting(trigger);
         }
         let fault = match rng.below(3) {
@@ -391,12 +436,7 @@ impl Chaos {
     pub(super) fn delay_message(&self, rng: &mut FaultRng, perturbation: &mut Perturbation) {
         let from = rng.node(self.nodes);
         let to = self.other_node(from, rng);
-        // Some message kinds are only sent after a fault, so the baseline run does not contain them.
-        let kind = match (&self.kinds[..], &self.messages[..]) {
-            ([_, ..], _) if rng.below(4) == 0 => *rng.choose(&self.kinds),
-            (_, [_, ..]) => rng.choose(&self.messages).as_str(),
-            _ => "",
-        };
+        let (kind, _) = self.random_kind(rng).unwrap_or_default();
         // Favor the first messages of a kind, which tend to matter more than later ones.
         let doublings = rng.below(5);
         let number = 1 + rng.below(1 << doublings);
@@ -416,13 +456,11 @@ impl Chaos {
     /// Most bugs appear when a fault interrupts an operation, often right after a disk write.
     fn node_trigger(&self, rng: &mut FaultRng) -> TriggerSpec {
         TriggerSpec::When(match rng.below(7) {
-            0 => {
-                // Favor the first sends, which every node makes.
-                let max = *rng.choose(&[6, self.sends_max.max(6)]);
-                TriggerEvent::AfterSends(1 + rng.below(max))
+            0 => TriggerEvent::AfterSends(rng.count(6, self.sends_max)),
+            1 if self.writes > 0 => {
+                TriggerEvent::AfterWrites(rng.count(8, self.writes / u64::from(self.nodes)))
             }
-            1 if self.writes_to_disk => TriggerEvent::AfterWrites(1 + rng.below(8)),
-            2 => TriggerEvent::AfterEffects(1 + rng.below(20)),
+            2 => TriggerEvent::AfterEffects(rng.count(20, self.effects_max)),
             _ => return self.global_trigger(rng),
         })
     }
@@ -435,24 +473,34 @@ impl Chaos {
     /// Selects the target of a fault: a random node, or whichever node emits the triggering mark, such as a new leader.
     fn random_target(&self, trigger: &TriggerSpec, rng: &mut FaultRng) -> NodeSet {
         match trigger {
-            TriggerSpec::When(TriggerEvent::Mark { .. }) if rng.below(2) == 0 => NodeSet::All,
+            TriggerSpec::When(TriggerEvent::Mark { .. }) if rng.one_in(2) => NodeSet::All,
             _ => NodeSet::One(rng.node(self.nodes)),
         }
     }
 
     /// Generates a trigger that is not tied to one node: a time, a received message or a mark.
     fn global_trigger(&self, rng: &mut FaultRng) -> TriggerSpec {
-        match rng.below(4) {
-            0 | 1 if !self.kinds.is_empty() => TriggerSpec::When(TriggerEvent::AfterRecv {
-                kind: (*rng.choose(&self.kinds)).to_owned(),
-                count: 1 + rng.below(6),
+        let per_node = |total: u64| total / u64::from(self.nodes);
+        let event = match rng.below(4) {
+            0 | 1 => self.random_kind(rng).map(|(kind, total)| TriggerEvent::AfterRecv {
+                kind: kind.to_owned(),
+                count: rng.count(4, per_node(total)),
             }),
-            2 if !self.marks.is_empty() => TriggerSpec::When(TriggerEvent::Mark {
-                name: (*rng.choose(&self.marks)).to_owned(),
-                count: 1 + rng.below(4) / 2,
+            2 => self.marks.get(rng.index(&self.marks)).map(|(name, total)| TriggerEvent::Mark {
+                name: (*name).to_owned(),
+                count: rng.count(1, per_node(*total)),
             }),
-            _ => TriggerSpec::At(self.random_time(rng)),
+            _ => None,
+        };
+        event.map_or_else(|| TriggerSpec::At(self.random_time(rng)), TriggerSpec::When)
+    }
+
+    /// Returns a message kind and its count in a run. A few of the kinds are those that no profiled run has sent.
+    fn random_kind(&self, rng: &mut FaultRng) -> Option<(&'static str, u64)> {
+        if !self.unseen_kinds.is_empty() && rng.one_in(8) {
+            return Some((*rng.choose(&self.unseen_kinds), 0));
         }
+        self.kinds.get(rng.index(&self.kinds)).copied()
     }
 
     /// Samples a time within the horizon, with a bias toward time zero, when the system is still starting.
@@ -465,7 +513,7 @@ impl Chaos {
     /// Half of the samples are close to a timer duration, because most bugs appear when a fault lasts about as long as
     /// a timeout. The others are roughly log-uniform between the message latency and half the horizon.
     pub(super) fn random_duration(&self, rng: &mut FaultRng) -> SimDuration {
-        if !self.timers.is_empty() && rng.below(2) == 0 {
+        if !self.timers.is_empty() && rng.one_in(2) {
             let half = rng.choose(&self.timers).as_nanos() / 2;
             let max = self.horizon.as_nanos();
             return round_duration((half * (1 + rng.below(8))).clamp(1, max));

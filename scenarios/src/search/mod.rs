@@ -11,6 +11,7 @@
 mod baseline;
 mod chaos;
 mod constraints;
+mod coverage;
 mod exhaustive;
 mod explicit_schedule;
 mod failure;
@@ -19,11 +20,13 @@ mod generate;
 mod perturbation;
 mod policy;
 mod reductions;
+mod remove_fault;
 mod remove_node;
 mod report;
 mod requests;
 mod reseed;
 mod rng;
+mod rounds;
 mod runner;
 mod schedule;
 mod seeds;
@@ -44,12 +47,13 @@ use shrink::run_without_explanations;
 pub use crate::format::FaultFamily;
 pub use crate::run::FaultClass;
 pub use chaos::Chaos;
+pub use coverage::{Coverage, Reached};
 pub use exhaustive::{ExploredScenario, ExploredStatus, default_bounds, explore};
 pub use failure::{Failure, FailureKind};
 pub use report::{FailureGroup, Goal, InconclusiveReason, Occurrences, SearchReport};
 pub use runner::{Search, Trial};
 pub use seeds::SearchSeeds;
-pub use shrink::{MinimizedScenario, ProgressCallback, shrink, shrink_to_smallest};
+pub use shrink::{MinimizedScenario, ProgressCallback, ShrinkOptions, shrink};
 
 /// The reason why a saved failure could not be replayed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -15,17 +15,19 @@ pub(super) struct Policy {
     /// Whether an explicit list of deliveries is abandoned if it stays long. The ticks of third-party code cannot be removed, so
     /// neither can most of its heartbeats, and the faults are then a better description of the failure.
     pub(super) limits_delivery_lists: bool,
+    /// The number of runs with faults from which a search learns message kinds, marks and disk use.
+    pub(super) profiled_runs: u64,
 }
 
 impl Policy {
     pub(super) const fn of(scenario: &Scenario) -> Policy {
-        let (has_processes, uses_only_timed_faults, limits_delivery_lists) =
+        let (has_processes, uses_only_timed_faults, limits_delivery_lists, profiled_runs) =
             match scenario.protocol.nodes {
-                NodeKind::Native => (false, false, false),
-                NodeKind::Hosted => (false, false, true),
-                NodeKind::Program | NodeKind::RealTime => (true, false, true),
-                NodeKind::BlackBox => (true, true, true),
+                NodeKind::Native => (false, false, false, 4),
+                NodeKind::Hosted => (false, false, true, 4),
+                NodeKind::Program | NodeKind::RealTime => (true, false, true, 1),
+                NodeKind::BlackBox => (true, true, true, 0),
             };
-        Policy { has_processes, uses_only_timed_faults, limits_delivery_lists }
+        Policy { has_processes, uses_only_timed_faults, limits_delivery_lists, profiled_runs }
     }
 }

@@ -8,9 +8,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use derive_more::Display;
 use serde::{Deserialize, Serialize};
 
-use super::{Failure, Search, Trial};
+use super::{Coverage, Failure, Search, Trial};
 
-/// Number of runs that are shrunk per failure. The smallest result is kept.
+/// Number of runs that are shrunk before a failure counts as the same as a known one.
 const MAX_SHRINK_CANDIDATES: usize = 4;
 
 /// The aggregated results of the runs of one scenario.
@@ -32,8 +32,8 @@ pub struct SearchReport {
     pub has_assertions: bool,
     /// The goals that no run reached.
     pub unreached_goals: Vec<Goal>,
-    /// The marks of the protocol that no run emitted.
-    pub unreached_marks: Vec<String>,
+    /// The number of runs that reached each fault family, message kind and mark.
+    pub coverage: Coverage,
     /// The faults of the scenario that fired in no run.
     pub unfired_faults: Vec<String>,
     /// Each distinct sequence of failures within one run, in ascending order.
@@ -99,11 +99,11 @@ impl SearchReport {
     #[must_use]
     pub fn new(search: &Search<'_>) -> SearchReport {
         let scenario = search.scenario;
-        let marks = scenario.protocol.entry.marks.iter();
+
         SearchReport {
             has_assertions: scenario.expect.iter().any(|it| search.checks(it)),
             unreached_goals: search.goals(),
-            unreached_marks: marks.map(|mark| mark.name.to_owned()).collect(),
+            coverage: Coverage::new(search),
             ..SearchReport::default()
         }
     }
@@ -116,7 +116,7 @@ impl SearchReport {
             self.first_inconclusive.get_or_insert((run, reason));
         }
         self.unreached_goals.retain(|it| !trial.reached_goals.contains(&it.assertion));
-        self.unreached_marks.retain(|it| !trial.marks.contains(&it.as_str()));
+        self.coverage.add(&trial.reached);
         if self.runs == 1 {
             self.unfired_faults = trial.unfired_faults;
         } else {
@@ -145,13 +145,24 @@ impl SearchReport {
             let both = self.first_inconclusive.iter().chain(&other.first_inconclusive);
             self.first_inconclusive = both.min().cloned();
             self.unreached_goals.retain(|it| other.unreached_goals.contains(it));
-            self.unreached_marks.retain(|it| other.unreached_marks.contains(it));
+            self.coverage.merge(&other.coverage);
             self.unfired_faults.retain(|it| other.unfired_faults.contains(it));
             for (failures, occurrences) in &other.failure_patterns {
                 self.add_pattern(failures, occurrences);
             }
         }
         self.skipped_runs = skipped_runs;
+    }
+
+    /// Replaces a failure in all runs with the `new` ones, because shrinking has shown that it needs other classes of fault.
+    pub fn reclassify(&mut self, old: &Failure, new: &[Failure]) {
+        self.failed_runs = 0;
+        for (failures, occurrences) in std::mem::take(&mut self.failure_patterns) {
+            let replaced = failures
+                .iter()
+                .flat_map(|it| if it == old { new } else { std::slice::from_ref(it) });
+            self.add_pattern(&Vec::from_iter(replaced.cloned()), &occurrences);
+        }
     }
 
     fn add_pattern(&mut self, failures: &[Failure], occurrences: &Occurrences) {
@@ -251,13 +262,20 @@ impl FailureGroup {
         [(&self.failure, &self.occurrences)].into_iter().chain(related)
     }
 
-    /// Returns the runs to shrink, each with its failure. The shortest runs of the main failure come first, followed by
-    /// those of the failures that occurred in exactly the same runs.
-    pub fn shrink_candidates(&self) -> impl Iterator<Item = (u64, &Failure)> {
-        self.failures()
-            .filter(|(_, it)| it.runs == self.occurrences.runs)
-            .flat_map(|(failure, it)| it.shortest_runs.iter().map(move |(_, run)| (*run, failure)))
-            .take(MAX_SHRINK_CANDIDATES)
+    /// Returns the numbers of the shortest runs of the main failure, which are the ones to shrink.
+    pub fn shrink_candidates(&self) -> impl Iterator<Item = u64> {
+        self.occurrences.shortest_runs.iter().map(|(_, run)| *run)
+    }
+
+    /// Returns whether a minimized scenario with this failure shows the group's bug: the failure is the main one, or the
+    /// violation of another property in some of the same runs.
+    #[must_use]
+    pub fn is_shown_by(&self, failure: &Failure) -> bool {
+        *failure == self.failure
+            || self
+                .related_failures
+                .iter()
+                .any(|(it, _)| it == failure && !self.failure.needs_less_than(it))
     }
 }
 
@@ -285,7 +303,7 @@ mod tests {
                     events_to_failure: seed % 7,
                     inconclusive: (seed % 5 == 0).then(String::new),
                     reached_goals: Vec::new(),
-                    marks: Vec::new(),
+                    reached: crate::search::Reached::default(),
                     unfired_faults: Vec::new(),
                 },
             );

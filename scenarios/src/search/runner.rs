@@ -9,14 +9,15 @@ use kernel::time::SimTime;
 
 use super::ScenarioLoader;
 use super::chaos::Chaos;
+use super::coverage::Reached;
 use super::failure::{Failure, FailureKind};
 use super::fault_class::{classify, fails_for_same_reason};
 use super::report::Goal;
 use super::seeds::SearchSeeds;
 use super::settings;
-use super::shrink::{ProgressCallback, run_without_explanations};
+use super::shrink::{ProgressCallback, ShrinkOptions, run_without_explanations};
 use crate::format::{Assertion, AssertionClass, AssertionKind};
-use crate::format::{Scenario, TraceLevel};
+use crate::format::{FaultFamily, LinkGuarantee, Scenario, TraceLevel};
 use crate::pool::run_in_order;
 use crate::run::{AssertionResult, FaultReport, Replications, Run, RunOptions, format_instant};
 use crate::syntax::resolved::RonValue;
@@ -37,7 +38,7 @@ pub struct Search<'h> {
 }
 
 /// Number of consecutive seeds that share one combination of sampled settings. Seeds share a combination because each
-/// new one needs an extra fault-free run to calibrate the fault generator.
+/// new one needs extra runs to calibrate the fault generator.
 const RUNS_PER_COMBINATION: u64 = 10;
 
 /// A scenario with sampled settings, and the fault generator calibrated for it.
@@ -63,8 +64,8 @@ pub struct Trial {
     pub inconclusive: Option<String>,
     /// The goals that this run reached. See [`Search::goals`].
     pub reached_goals: Vec<String>,
-    /// The names of the emitted marks.
-    pub marks: Vec<&'static str>,
+    /// The fault families, message kinds and marks of the run.
+    pub reached: Reached,
     /// The IDs of the scenario's own faults that should have fired but did not, such as `faults[0]`.
     pub unfired_faults: Vec<String>,
 }
@@ -109,7 +110,7 @@ impl Search<'_> {
                     let reused = last.take().filter(|_| previous == number(&combination));
                     let search = self.with_combination(combination.as_ref());
                     let mut replications = search.replication(reused, seed)?;
-                    let run = replications.run_with(options);
+                    let run = search.run_within_fault_model(&mut replications, options);
                     let trial = search.evaluate(replications.scenario(), &run, options);
                     last = Some(replications);
                     Some(trial)
@@ -163,6 +164,18 @@ impl Search<'_> {
         checked.filter(is_goal).map(goal).collect()
     }
 
+    /// Runs the current scenario, without the random crashes that the protocol cannot tolerate while other nodes recover.
+    fn run_within_fault_model(&self, replications: &mut Replications, options: &RunOptions) -> Run {
+        loop {
+            let run = replications.run_with(options);
+            if !self.chaos.is_some_and(|it| {
+                it.remove_excess_crashes(self.scenario, replications.scenario_mut(), &run)
+            }) {
+                return run;
+            }
+        }
+    }
+
     fn evaluate(&self, scenario: &Scenario, run: &Run, options: &RunOptions) -> Trial {
         // The reports of the network faults come first, and those of the random faults last.
         let listed = &run.faults[run.faults.len().saturating_sub(scenario.faults.len())..];
@@ -173,6 +186,7 @@ impl Search<'_> {
         };
         let results: Vec<&AssertionResult> = run.assertions.iter().filter(is_checked).collect();
         let mut trial = Trial::from_run(scenario.seed, base_faults, run, &results);
+        trial.reached = Reached::new(self.scenario, scenario, run);
         if let Some(fault) = run.faults.iter().find(|it| options.strict && it.is_vacuous()) {
             trial.inconclusive.get_or_insert_with(|| format!("{} never fired", fault.id));
         }
@@ -217,6 +231,12 @@ impl Search<'_> {
             return Some(scenario);
         };
         chaos.inject(search.scenario, &mut scenario);
+        if scenario.fault_assumptions().recovery_mark.is_some() {
+            let mut replications =
+                Replications::checking(self.loader.read(&scenario.tree())?, CheckSelection::NONE);
+            search.run_within_fault_model(&mut replications, &RunOptions::default());
+            return self.loader.read(&replications.scenario().tree());
+        }
         self.loader.read(&scenario.tree())
     }
 
@@ -230,12 +250,45 @@ impl Search<'_> {
         Some(settings::reset_unneeded(self.loader, self.scenario, failed, still_fails))
     }
 
+    /// Returns the options for shrinking a failure of this search. If it delays no messages, the shrinker must not either, unless
+    /// the protocol runs on fair-loss links. It would otherwise make a correct synchronous protocol fail.
+    #[must_use]
+    pub fn shrink_options(&self) -> ShrinkOptions<'static> {
+        use FaultFamily::{Delays, Losses, Partitions, Pauses, TargetedDelays};
+        let may_delay = self.chaos.is_none_or(|it| {
+            it.families()
+                .iter()
+                .any(|it| matches!(it, Delays | Losses | Partitions | Pauses | TargetedDelays))
+        });
+        let keeps_timing =
+            !may_delay && self.scenario.protocol.entry.required_links != LinkGuarantee::FairLoss;
+        ShrinkOptions { keeps_timing, ..ShrinkOptions::default() }
+    }
+
+    /// Returns the smallest number of nodes at which the protocol tolerates two faulty ones, if it tolerates fewer now and the
+    /// scenario is valid at that size.
+    #[must_use]
+    pub fn larger_cluster(&self) -> Option<u32> {
+        const ADDED_MAX: u32 = 4;
+        let max_faulty = |scenario: &Scenario| {
+            scenario.fault_assumptions().tolerance.map_or(scenario.nodes - 1, |it| it.max_faulty)
+        };
+        let tolerates_two = |nodes: &u32| {
+            let mut tree = self.scenario.tree();
+            tree.set("nodes", RonValue::Leaf(nodes.to_string()));
+            self.loader.read(&tree).is_some_and(|it| max_faulty(&it) >= 2)
+        };
+        let nodes = Some(self.scenario.nodes)
+            .filter(|_| max_faulty(self.scenario) < 2 && self.scenario.roles().is_empty())?;
+        (nodes + 1..=nodes + ADDED_MAX).find(tolerates_two)
+    }
+
     /// Samples the settings of a run. Returns `None` if the search does not vary settings.
     fn combination(&self, seed: u64) -> Option<Combination> {
         let faults = &self.chaos.filter(|chaos| chaos.varies_settings)?.settings;
         let number = seed / RUNS_PER_COMBINATION;
         let scenario = settings::sample(self.loader, self.scenario, number)?;
-        Some(Combination { number, chaos: Chaos::new(&scenario, faults), scenario })
+        Some(Combination { number, chaos: Chaos::profile(&scenario, faults, 1), scenario })
     }
 
     /// Returns a copy of this search that uses the scenario and fault generator of `combination`, if given.
@@ -317,7 +370,7 @@ impl Trial {
                     };
                     format!("{assertion}   {detail}; {end}")
                 }),
-            marks: run.marks.keys().copied().collect(),
+            reached: Reached::default(),
             unfired_faults: unfired.map(|fault| fault.id.clone()).collect(),
         }
     }

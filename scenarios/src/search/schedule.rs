@@ -6,9 +6,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use engine::sim::MessageScript;
 use engine::trace::{Trace, TraceEventKind, ValueInfo};
 use kernel::id::NodeId;
+use kernel::summary::first_word;
 use kernel::time::SimDuration;
 
 use crate::format::{MessageSelector, ScriptedDelivery, ScriptedTimer};
@@ -22,6 +22,8 @@ enum ScheduleEntry {
     Sent(MessageKey, Option<usize>),
     /// A step of a node.
     Step(ScheduleStep),
+    /// A crash of a node, with the number of its fault.
+    Crash(NodeId, u32),
 }
 
 /// A step of a run that a scenario can specify explicitly.
@@ -50,6 +52,8 @@ pub(super) struct EditedSchedule {
     pub(super) timers: Vec<ScriptedTimer>,
     /// For each request, whether it is kept.
     pub(super) requests: Vec<bool>,
+    /// For each crash, the number of its fault and the number of messages that its node has sent by then.
+    pub(super) crashes: Vec<(u32, u64)>,
 }
 
 /// An alternative event that could replace a message delivery on the same node.
@@ -92,7 +96,7 @@ impl RunSchedule {
             match event.kind {
                 TraceEventKind::Send { msg, to, text } => {
                     if to != node {
-                        let kind = MessageScript::kind(trace.string(text)).to_owned();
+                        let kind = trace.message_kind(text).to_owned();
                         entries.push(ScheduleEntry::Sent((node, to, kind), step));
                         copies += 1;
                     }
@@ -111,7 +115,7 @@ impl RunSchedule {
                 TraceEventKind::Timer(text) if trace.value(text) == ValueInfo::Tick => step = None,
                 TraceEventKind::Timer(text) => {
                     let name = trace.string(text);
-                    let kind = MessageScript::kind(name);
+                    let kind = first_word(name);
                     let is_unambiguous =
                         armed.get(&(node, kind)).is_none_or(|names| names.len() < 2);
                     let label = if is_unambiguous { kind } else { name };
@@ -119,14 +123,16 @@ impl RunSchedule {
                 }
                 TraceEventKind::Arm(text, _) => {
                     let name = trace.string(text);
-                    armed.entry((node, MessageScript::kind(name))).or_default().insert(name);
+                    armed.entry((node, first_word(name))).or_default().insert(name);
                 }
                 TraceEventKind::Request(_) | TraceEventKind::Skip(_) => {
                     step = push_step(node, at, StepKind::Request, &mut entries)
                 }
-                TraceEventKind::Crash(_) | TraceEventKind::Recover(_) | TraceEventKind::Join(_) => {
-                    step = None
+                TraceEventKind::Crash(fault) => {
+                    entries.push(ScheduleEntry::Crash(node, fault));
+                    step = None;
                 }
+                TraceEventKind::Recover(_) | TraceEventKind::Join(_) => step = None,
                 _ => {}
             }
         }
@@ -210,7 +216,7 @@ impl RunSchedule {
     fn steps(&self) -> impl Iterator<Item = (usize, &ScheduleStep)> {
         let steps = self.entries.iter().filter_map(|entry| match entry {
             ScheduleEntry::Step(step) => Some(step),
-            ScheduleEntry::Sent(..) => None,
+            _ => None,
         });
         steps.enumerate()
     }
@@ -219,7 +225,7 @@ impl RunSchedule {
     fn sent_messages(&self) -> Vec<&MessageKey> {
         let sent = self.entries.iter().filter_map(|entry| match entry {
             ScheduleEntry::Sent(key, _) => Some(key),
-            ScheduleEntry::Step(_) => None,
+            _ => None,
         });
         sent.collect()
     }
@@ -257,9 +263,13 @@ impl RunSchedule {
         // The renumbered identity of each message, or `None` if it is no longer sent.
         let mut copies: Vec<Option<MessageSelector>> = Vec::new();
         let (mut messages, mut timers, mut requests) = (Vec::new(), Vec::new(), Vec::new());
-        let mut number = 0;
+        let (mut number, mut crashes) = (0, Vec::new());
         for entry in &self.entries {
             match entry {
+                ScheduleEntry::Crash(node, fault) => crashes.push((
+                    *fault,
+                    counts.iter().filter(|(key, _)| key.0 == *node).map(|(_, count)| count).sum(),
+                )),
                 ScheduleEntry::Sent(key, step) => {
                     let is_sent =
                         step.is_none_or(|step| !removed.contains(&step) && Some(step) != changed);
@@ -303,7 +313,7 @@ impl RunSchedule {
                 }
             }
         }
-        EditedSchedule { messages, timers, requests }
+        EditedSchedule { messages, timers, requests, crashes }
     }
 }
 

@@ -36,6 +36,15 @@ impl SearchSeeds {
         all.saturating_sub(earlier_shards).div_ceil(count.into())
     }
 
+    /// Returns the seeds of this shard after its first `count`, or `None` if there are no more.
+    #[must_use]
+    pub fn skip(self, count: u64) -> Option<SearchSeeds> {
+        (count < self.count()).then(|| SearchSeeds {
+            first: self.first + count * u64::from(self.shard.count),
+            ..self
+        })
+    }
+
     /// Returns the seed at a zero-based position within this shard.
     pub(super) fn seed(&self, position: u64) -> u64 {
         let Shard { index, count } = self.shard;

@@ -168,7 +168,9 @@ fn random_jobs(base: &Scenario, rng: &mut FaultRng) -> Vec<String> {
     }
     let starts = base.workload.iter().map(|job| match job.schedule {
         RequestSchedule::Once { at } => at,
-        RequestSchedule::Repeated { from, .. } => from,
+        RequestSchedule::Repeated { from, until, .. } => {
+            until.map_or(from, |it| from.max(SimDuration::from_nanos(it.as_nanos() / 2)))
+        }
     });
     let last_start = starts.fold(SimDuration::from_millis(10), SimDuration::max);
     let window = last_start.saturating_mul(2).as_nanos().min(base.stop.at.as_nanos() / 2);

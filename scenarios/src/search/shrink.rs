@@ -18,11 +18,10 @@ use kernel::time::SimDuration;
 use super::ScenarioLoader;
 use super::constraints::Constraints;
 use super::failure::Failure;
-use super::fault_class::fails_for_same_reason;
+use super::fault_class::{fails_for_same_reason, remaining_needs};
 use super::reductions::{NODES_MAX, reductions};
 use super::remove_node::without_node;
 use crate::format::{NodeSet, Scenario, TraceLevel as Level, TriggerSpec, name_fault_targets};
-use crate::pool::run_in_order;
 use crate::run::evaluate;
 use crate::run::{Run, RunOptions, job_streams, with_sampled_nodes};
 use crate::syntax::resolved::RonValue;
@@ -34,17 +33,20 @@ const LARGE_SCHEDULE_STEPS: usize = 100;
 /// timers is harder to read than one more message.
 const SMALL_SCHEDULE_STEPS: usize = 12;
 
+/// The number of events up to which the explanation of a run fits in the default number of rows.
+const SHORT_RUN_EVENTS: u64 = 120;
+
 /// The factor by which all times in an explicit schedule can be multiplied, so that longer timers have time to fire.
 const STRETCH_FACTOR: u64 = 4;
 
 /// Runs a scenario without explaining its violations.
 pub(super) fn run_without_explanations(scenario: &Scenario, record: bool) -> Run {
-    let options = RunOptions { record, ..RunOptions::default() };
+    let options = RunOptions { record, record_types: record, ..RunOptions::default() };
     evaluate(scenario, options)
 }
 
 /// A minimized scenario, with statistics about the minimization.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct MinimizedScenario {
     /// The number of runs that the minimization took.
     pub runs: u64,
@@ -53,10 +55,8 @@ pub struct MinimizedScenario {
     /// Whether no further reduction applies. If false, minimization stopped early, but the scenario still reproduces
     /// the failure.
     pub is_minimal: bool,
-    /// The failure that the scenario reproduces.
+    /// The failure that the scenario reproduces. It may need fewer classes of fault than the original one.
     pub failure: Failure,
-    /// That failure as the search classified it. Shrinking can show that it needs fewer classes of fault.
-    pub original_failure: Failure,
     pub(super) tree: RonValue,
 }
 
@@ -83,41 +83,27 @@ impl MinimizedScenario {
     }
 }
 
-/// Shrinks each scenario while preserving its failure, and returns the smallest result. Returns `None` if `scenarios`
-/// is empty.
-///
-/// Shrinks at most `jobs` scenarios in parallel, each with at most `runs_max` runs. `progress` is called before each
-/// run. If it returns `Break`, the smallest result so far is returned.
-#[must_use]
-pub fn shrink_to_smallest(
-    loader: ScenarioLoader<'_>,
-    scenarios: &[(Scenario, &Failure)],
-    runs_max: u64,
-    jobs: usize,
-    progress: &ProgressCallback<'_>,
-) -> Option<MinimizedScenario> {
-    let shrink_one = |index: u64| {
-        let (scenario, failure) = scenarios.get(usize::try_from(index).ok()?)?;
-        let minimized = shrink(loader, scenario, failure, runs_max, progress);
-        Some(minimized)
-    };
-    let mut all = Vec::new();
-    run_in_order(
-        scenarios.len() as u64,
-        jobs,
-        || shrink_one,
-        |shrunk| {
-            all.extend(shrunk);
-            ControlFlow::Continue(())
-        },
-    );
-    all.into_iter().min_by_key(|shrunk| (shrunk.deliveries, shrunk.text().len()))
-}
-
 /// A callback that is invoked before each run and can stop the work by returning `Break`.
 pub type ProgressCallback<'p> = dyn Fn() -> ControlFlow<()> + Sync + 'p;
 
-/// Minimizes a scenario while preserving `failure`, using at most `runs_max` runs.
+/// The limits of a minimization.
+#[derive(Clone, Copy, Debug)]
+pub struct ShrinkOptions<'k> {
+    /// Maximum number of runs. Default: 10,000.
+    pub runs_max: u64,
+    /// The failures that are already minimized. The minimization stops if its failure turns out to be one of them.
+    pub known: &'k [Failure],
+    /// Whether the minimized scenario must not delay messages or timers, because the protocol may rely on their timing.
+    pub keeps_timing: bool,
+}
+
+impl Default for ShrinkOptions<'_> {
+    fn default() -> Self {
+        ShrinkOptions { runs_max: 10_000, known: &[], keeps_timing: false }
+    }
+}
+
+/// Minimizes a scenario while preserving `failure`, which can turn out to need fewer classes of fault.
 ///
 /// `progress` is called before each run and can stop the minimization.
 #[must_use]
@@ -125,12 +111,13 @@ pub fn shrink(
     loader: ScenarioLoader<'_>,
     scenario: &Scenario,
     failure: &Failure,
-    runs_max: u64,
+    ShrinkOptions { runs_max, known, keeps_timing }: ShrinkOptions<'_>,
     progress: &ProgressCallback<'_>,
 ) -> MinimizedScenario {
     let mut shrinker = Shrinker {
         loader,
-        failure,
+        failure: failure.clone(),
+        known,
         tested: BTreeMap::new(),
         constraints: Constraints::default(),
         runs: 0,
@@ -161,7 +148,9 @@ pub fn shrink(
         tree = shrinker.stop_after_violation(&tree).unwrap_or(tree);
         shrinker.reduce(&mut tree);
     }
-    if !is_program
+    if keeps_timing {
+        shrinker.reduce(&mut tree);
+    } else if !is_program
         || !failure.is_liveness()
             && !shrinker.constraints.policy.uses_only_timed_faults
             && !shrinker.is_too_long_to_list(&tree)
@@ -173,11 +162,25 @@ pub fn shrink(
     tree = shrinker.halve_stop_time(&tree).unwrap_or(tree);
     // The earlier stop time may have made more parts unnecessary.
     shrinker.reduce(&mut tree);
+    while let Some(smaller) = shrinker.without_redundant_fault(&tree) {
+        tree = smaller;
+        shrinker.reduce(&mut tree);
+    }
     tree = shrinker.without_event_limit(&tree).unwrap_or(tree);
     tree.set("trace", RonValue::Default(Box::new(RonValue::Leaf("Messages".to_owned()))));
     shrinker.show_implicated_settings(&mut tree);
+    // With a full trace, an explanation has room for more steps.
+    let is_unscripted =
+        |it: &Scenario| it.network.delivery_script.is_none() && !is_program && !failure.is_metric();
+    if loader
+        .read(&tree)
+        .filter(is_unscripted)
+        .is_some_and(|it| run_without_explanations(&it, false).metrics.events > SHORT_RUN_EVENTS)
+    {
+        tree.set("trace", RonValue::Leaf("Full".to_owned()));
+    }
     tree = loader.without_params(tree);
-    let (original_failure, mut failure) = (failure.clone(), failure.clone());
+    let mut failure = shrinker.failure.clone();
     if let Some(minimized) = loader.read(&tree) {
         if Policy::of(scenario).uses_only_timed_faults {
             failure.needs.retain(|class| class.occurs_in(&minimized));
@@ -185,7 +188,6 @@ pub fn shrink(
         tree = name_fault_targets(tree, &minimized.names);
     }
     MinimizedScenario {
-        original_failure,
         runs: shrinker.runs,
         deliveries: shrinker.count_deliveries(&tree).unwrap_or_default(),
         is_minimal: !shrinker.is_stopped && shrinker.runs < runs_max,
@@ -223,7 +225,8 @@ impl ScenarioLoader<'_> {
 
 pub(super) struct Shrinker<'s> {
     pub(super) loader: ScenarioLoader<'s>,
-    pub(super) failure: &'s Failure,
+    pub(super) failure: Failure,
+    known: &'s [Failure],
     /// The hash of each tested candidate, and whether it reproduced the failure. Hashes save memory, because scenarios
     /// can be large.
     tested: BTreeMap<u64, bool>,
@@ -279,6 +282,18 @@ impl Shrinker<'_> {
         Some(())
     }
 
+    /// Removes a fault that only makes another one appear necessary. Reductions keep it, because they preserve the classes of fault.
+    fn without_redundant_fault(&mut self, tree: &RonValue) -> Option<RonValue> {
+        let scenario = self
+            .loader
+            .read(tree)
+            .filter(|it| it.faults.len() > 1 && !self.failure.needs.is_empty())?;
+        (0..scenario.faults.len()).find_map(|removed| {
+            let candidate = scenario.with_edited_faults(|number, _| number as usize != removed);
+            (!self.should_stop()).then(|| self.test_equivalent(&candidate)).flatten()
+        })
+    }
+
     /// Applies reductions until none of them preserves the failure.
     pub(super) fn reduce(&mut self, tree: &mut RonValue) {
         let faults = self.loader.read(tree).map_or(Vec::new(), |it| it.faults);
@@ -289,7 +304,7 @@ impl Shrinker<'_> {
                 *tree = smaller_cluster;
             }
             let (mut index, mut changed) = (0, false);
-            let mut candidates = reductions(tree, self.failure, &node_fields);
+            let mut candidates = reductions(tree, &self.failure, &node_fields);
             while let Some(reduction) = candidates.get(index) {
                 if self.should_stop() {
                     return;
@@ -300,7 +315,7 @@ impl Shrinker<'_> {
                     Some(smaller) => {
                         (*tree, changed) = (smaller, true);
                         // Reductions that were rejected earlier are retried in the next pass.
-                        candidates = reductions(tree, self.failure, &node_fields);
+                        candidates = reductions(tree, &self.failure, &node_fields);
                     }
                     None => index += 1,
                 }
@@ -388,8 +403,20 @@ impl Shrinker<'_> {
     fn test_uncached(&mut self, tree: &RonValue) -> Option<RonValue> {
         let scenario = self.loader.read(tree)?;
         let run = self.run(&scenario, false)?;
-        let is_match = fails_for_same_reason(&scenario, &run, self.failure);
+        let is_match = fails_for_same_reason(&scenario, &run, &self.failure);
         (is_match && self.constraints.allow(&scenario, &run)).then(|| scenario.tree())
+    }
+
+    /// Tests a candidate that has the same steps as the current scenario. It is the same failure even if it needs fewer classes
+    /// of fault, because the others only affected the timing.
+    pub(super) fn test_equivalent(&mut self, tree: &RonValue) -> Option<RonValue> {
+        let scenario = self.loader.read(tree)?;
+        let run = self
+            .run(&scenario, false)
+            .filter(|it| self.failure.occurs_in(it) && self.constraints.allow(&scenario, it))?;
+        self.failure.needs = remaining_needs(&scenario, &run, &self.failure);
+        self.is_stopped |= self.known.contains(&self.failure);
+        Some(scenario.tree())
     }
 
     pub(super) fn run(&mut self, scenario: &Scenario, record: bool) -> Option<Run> {

@@ -108,6 +108,21 @@ pub fn payload_digest<T: Serialize + ?Sized>(value: &T) -> Digest {
     encode(value, empty, Some(empty)).into_digest()
 }
 
+/// Returns the kind of the outermost frame of a message, such as `Msg` on a reliable link. For a message without a frame, it
+/// equals [`Digest::kind`].
+///
+/// # Panics
+/// Panics if the value's `Serialize` implementation fails.
+#[must_use]
+pub fn frame_kind<T: Serialize + ?Sized>(value: &T) -> &'static str {
+    let mut encoder = CanonicalEncoder {
+        keeps_frame_kind: true,
+        ..CanonicalEncoder::new(StableHasher::default(), None)
+    };
+    let Ok(()) = value.serialize(&mut encoder);
+    encoder.kind.unwrap_or_default()
+}
+
 impl CanonicalEncoder<StableHasher> {
     #[inline]
     fn into_digest(self) -> Digest {
@@ -249,8 +264,7 @@ fn encode<T: Serialize + ?Sized, W: WordSink>(
     words: W,
     payload: Option<W>,
 ) -> CanonicalEncoder<W> {
-    let mut encoder =
-        CanonicalEncoder { words, size: 0, kind: None, accepts_cached: false, payload };
+    let mut encoder = CanonicalEncoder::new(words, payload);
     let Ok(()) = value.serialize(&mut encoder);
     encoder
 }
@@ -289,6 +303,8 @@ struct CanonicalEncoder<W> {
     words: W,
     size: u32,
     kind: Option<&'static str>,
+    /// Whether a frame keeps its own kind instead of taking that of its message.
+    keeps_frame_kind: bool,
     /// Whether the next value may be a cached [`Encoding`].
     accepts_cached: bool,
     /// If set, receives the words of the messages inside link frames, instead of `words`.
@@ -301,6 +317,17 @@ pub(super) const TRANSPARENT_TYPE: &str = "Either";
 pub(super) const MESSAGE_FIELD: &str = "msg";
 
 impl<W: WordSink> CanonicalEncoder<W> {
+    const fn new(words: W, payload: Option<W>) -> Self {
+        CanonicalEncoder {
+            words,
+            size: 0,
+            kind: None,
+            keeps_frame_kind: false,
+            accepts_cached: false,
+            payload,
+        }
+    }
+
     /// Handles the name of a newtype. If its contents go to `payload`, returns the words of the enclosing frame.
     #[inline]
     fn enter_newtype(&mut self, name: &'static str) -> Option<W> {
@@ -569,7 +596,7 @@ macro_rules! named {
             type Ok = ();
             type Error = EncodeError;
             fn serialize_field<T: Serialize + ?Sized>(&mut self, name: &'static str, value: &T) -> Result<(), EncodeError> {
-                if name != MESSAGE_FIELD {
+                if name != MESSAGE_FIELD || self.keeps_frame_kind {
                     return value.serialize(&mut **self);
                 }
                 let frame = self.kind.take();

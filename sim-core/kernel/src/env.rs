@@ -11,10 +11,15 @@
 //! assert_eq!(env.pick("peer", 3), 0);
 //! ```
 
-use super::canonical::StableHasher;
+use core::fmt::Display;
+
+use serde::Serialize;
+
+use super::canonical::{Digest, StableHasher, digest};
 use super::id::NodeId;
 use super::overlay::Overlay;
 use super::random::{DrawKey, Probability, Sampler};
+use super::summary::{MAX_EXPLAINED_CHARS, summarize_into};
 use super::time::{LocalTime, SimDuration};
 
 /// The environment that a driver provides to a protocol.
@@ -57,6 +62,38 @@ pub struct Env {
     /// The lines that the handler has logged. The driver moves them to the trace. The fingerprint covers their number but
     /// not their text.
     pub log: Vec<String>,
+    /// The events that the link layer has reported during this handler, or `None` if the driver does not record them.
+    pub link_events: Option<Vec<LinkEvent>>,
+}
+
+/// An event at a link layer. Explanations show these events instead of the link's frames.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum LinkEvent {
+    /// The protocol sent a message to these nodes.
+    Sent(Vec<NodeId>, LinkMessage),
+    /// The protocol received a message from this node.
+    Received(NodeId, LinkMessage),
+    /// A timer of the link fired.
+    Timeout,
+}
+
+/// A message of the protocol, without the frames of its link.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct LinkMessage {
+    /// The summary.
+    pub text: String,
+    /// The hash and the kind.
+    pub digest: Digest,
+}
+
+impl LinkMessage {
+    /// Summarizes and hashes a message.
+    #[must_use]
+    pub fn new(message: &(impl Display + Serialize)) -> LinkMessage {
+        let mut text = String::new();
+        summarize_into(&mut text, message, MAX_EXPLAINED_CHARS);
+        LinkMessage { text, digest: digest(message) }
+    }
 }
 
 /// Counts of the faults that stop a node's application while the node stays up. The node's tick fires when one changes.
@@ -129,6 +166,7 @@ impl Env {
             kills: Kills::default(),
             is_real_time: false,
             log: Vec::new(),
+            link_events: None,
         }
     }
 

@@ -22,8 +22,15 @@ use core::fmt;
 use serde::{Deserialize, Serialize};
 
 /// The ID of a node. Nodes are numbered `0..n`, in the same way under every driver.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct NodeId(pub u32);
+
+/// Node states are shown through `Debug`, so it matches the traces.
+impl fmt::Debug for NodeId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{self}")
+    }
+}
 
 impl NodeId {
     /// A sentinel that stands for the whole cluster in a trace. No node has this ID.
@@ -42,7 +49,9 @@ impl NodeId {
         NamedNode(self)
     }
 
-    pub(crate) fn name(self) -> Option<String> {
+    /// Returns the name that the scenario gives this node, if any.
+    #[must_use]
+    pub fn name(self) -> Option<String> {
         NAMES.with_borrow(|names| names.as_ref()?(self))
     }
 }

@@ -103,6 +103,7 @@ enum Predicate {
 pub struct LayerRef<'a> {
     type_id: TypeId,
     state: &'a dyn Any,
+    debug: &'a dyn core::fmt::Debug,
     disk: &'a dyn Any,
     summarize: fn(&dyn Any) -> Option<StateSummary>,
 }
@@ -113,9 +114,16 @@ impl<'a> LayerRef<'a> {
         LayerRef {
             type_id: TypeId::of::<P>(),
             state,
+            debug: state,
             disk,
             summarize: |state| state.downcast_ref::<P>()?.state_summary(),
         }
+    }
+
+    /// Returns the layer's state, without its stable storage.
+    #[must_use]
+    pub const fn state(&self) -> &'a dyn core::fmt::Debug {
+        self.debug
     }
 
     /// Returns the layer's [`Protocol::state_summary`].

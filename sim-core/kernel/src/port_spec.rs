@@ -61,6 +61,11 @@ pub trait PortSpec: Port<Request: Send + Sync> {
         request
     }
 
+    /// Returns whether an indication only feeds metrics. Explanations do not list it among a node's outputs.
+    fn is_metric_sample(_indication: &Self::Indication) -> bool {
+        false
+    }
+
     /// Generates the random arguments of a request from the run's seed. It is called after [`PortSpec::nth_request`].
     fn randomize(_request: &mut Self::Request, _seed: u64) {}
 

@@ -18,6 +18,8 @@ use super::text::is_printable;
 const MAX_LISTED_NODES: usize = 6;
 /// The maximum length of a payload summary, in characters.
 pub const MAX_SUMMARY_CHARS: usize = 60;
+/// The maximum length of a value in an explanation, in characters.
+pub const MAX_EXPLAINED_CHARS: usize = 160;
 
 /// Returns the `Display` output of `value`, truncated to 60 characters and with control characters replaced. Formatting
 /// stops at the limit, so large payloads are cheap to summarize.
@@ -37,6 +39,12 @@ pub fn summarize_into(text: &mut String, value: &(impl Display + ?Sized), max_ch
         text.pop();
         text.push('…');
     }
+}
+
+/// Returns the first word of a summary, by which scripts can refer to a timer or a step.
+#[must_use]
+pub fn first_word(summary: &str) -> &str {
+    summary.split(|c: char| !c.is_alphanumeric() && c != '_').next().unwrap_or_default()
 }
 
 /// Formats a list of nodes: `node 1`, `nodes 2, 3, 4` or `nodes 2, 3, 4, 5, 6, 7 and 92 more`.
@@ -63,58 +71,6 @@ pub fn pluralize(count: u64, noun: &str) -> String {
         (1, _) => format!("1 {noun}"),
         (_, Some(stem)) if !stem.ends_with(['a', 'e', 'o']) => format!("{count} {stem}ies"),
         _ => format!("{count} {noun}s"),
-    }
-}
-
-/// Returns whether a message matches one of `kinds`. An empty list matches every message.
-///
-/// A message matches a kind if that word appears in its `Display` output, outside quotes. For example,
-/// `Msg{#3 Data{"hi"}}` matches both `Msg` and `Data`.
-#[must_use]
-pub fn is_of_kind(msg: &impl Display, kinds: &[String]) -> bool {
-    if kinds.is_empty() {
-        return true;
-    }
-    let mut matcher = KindMatcher {
-        kinds,
-        word: String::new(),
-        in_quotes: false,
-        escaped: false,
-        has_match: false,
-    };
-    // The matcher returns an error to stop formatting at the first match.
-    let _ = write!(matcher, "{msg} ");
-    matcher.has_match
-}
-
-/// A writer that compares each unquoted word of its input with a list of kinds.
-struct KindMatcher<'a> {
-    kinds: &'a [String],
-    word: String,
-    in_quotes: bool,
-    escaped: bool,
-    has_match: bool,
-}
-
-impl Write for KindMatcher<'_> {
-    fn write_str(&mut self, part: &str) -> fmt::Result {
-        for c in part.chars() {
-            if self.in_quotes {
-                let is_unescaped = !self.escaped;
-                self.escaped = is_unescaped && c == '\\';
-                self.in_quotes = !(is_unescaped && c == '"');
-            } else if c.is_alphanumeric() || c == '_' {
-                self.word.push(c);
-            } else {
-                self.in_quotes = c == '"';
-                self.has_match = self.kinds.contains(&self.word);
-                self.word.clear();
-                if self.has_match {
-                    return Err(fmt::Error);
-                }
-            }
-        }
-        Ok(())
     }
 }
 
@@ -148,20 +104,8 @@ impl Write for TruncatingWriter<'_> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::text::Text;
-    use super::*;
 
-    #[test]
-    fn kind_matches_only_unquoted_words() {
-        let has_kind = |summary: &str, kind: &str| is_of_kind(&summary, &[kind.to_string()]);
-        assert!(has_kind("Data{1.0 \"hi\"}", "Data"));
-        assert!(has_kind("Frame{7 Data{1.0 \"hi\"}}", "Data"), "a nested kind should match");
-        assert!(has_kind("Ack", "Ack"), "a kind at the end of the summary should match");
-        assert!(!has_kind("Database{1}", "Data") && !has_kind("Data_2", "Data"));
-        let quoted = Text::from("say \"Data\" \\").to_string();
-        assert!(!has_kind(&quoted, "Data") && has_kind(&(quoted + " Data"), "Data"));
-        assert!(is_of_kind(&"anything", &[]));
-    }
+    use super::*;
 
     #[test]
     fn truncates_and_replaces_control_characters() {

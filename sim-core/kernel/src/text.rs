@@ -16,12 +16,18 @@ use std::sync::Arc;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 /// A short, immutable, reference-counted string. A multicast to a million nodes stores it only once.
-#[derive(Clone, Debug, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Eq, PartialOrd, Ord, Hash)]
 #[expect(
     clippy::derived_hash_with_manual_eq,
     reason = "the manual `eq` only adds a pointer comparison as a fast path"
 )]
 pub struct Text(Arc<str>);
+
+impl fmt::Debug for Text {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Debug::fmt(&self.0, f)
+    }
+}
 
 impl Text {
     /// Returns the payload for repetition `n` of a workload entry, counting from 0: `hello 2` for `n` = 1. A padded

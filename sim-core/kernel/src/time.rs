@@ -28,8 +28,14 @@ use serde::{Deserialize as DeserializeDerive, Serialize as SerializeDerive};
 ///
 /// Durations are parsed and formatted with a unit, as in `"250us"`, `"1.5ms"` and `"2min"`. The units are `ns`, `us`,
 /// `ms`, `s`, `min` and `h`.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct SimDuration(u64);
+
+impl fmt::Debug for SimDuration {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{self}")
+    }
+}
 
 impl SimDuration {
     /// A duration of zero.
@@ -332,19 +338,16 @@ pub struct Moment {
 
 /// A reading of a node's clock, in nanoseconds. It can be negative, because a wall clock can be set back.
 #[derive(
-    Clone,
-    Copy,
-    Debug,
-    Default,
-    PartialEq,
-    Eq,
-    PartialOrd,
-    Ord,
-    Hash,
-    SerializeDerive,
-    DeserializeDerive,
+    Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash, SerializeDerive, DeserializeDerive,
 )]
 pub struct LocalTime(i64);
+
+impl fmt::Debug for LocalTime {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let sign = if self.0 < 0 { "-" } else { "" };
+        write!(f, "{sign}{}", SimDuration(self.0.unsigned_abs()))
+    }
+}
 
 impl LocalTime {
     /// Creates a clock reading from nanoseconds.

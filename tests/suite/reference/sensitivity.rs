@@ -45,7 +45,12 @@ const UNDETECTED: &[(&str, &[&str], Mutation, &str)] = &[
         Duplicate,
         KEYED_FACT,
     ),
-    ("messaging", &["Counted", "Replayed", "Routed", "TookOver"], Duplicate, KEYED_FACT),
+    (
+        "messaging",
+        &["Counted", "ReplayReceived", "Replayed", "Routed", "TookOver"],
+        Duplicate,
+        KEYED_FACT,
+    ),
     (
         "pubsub",
         &["Published", "Accepted", "Subscribed", "Unsubscribed", "Watching"],
@@ -77,7 +82,12 @@ const UNDETECTED: &[(&str, &[&str], Mutation, &str)] = &[
     ("register", &["Changed"], Drop, SUPERSEDED),
     ("clock", &["Multicast"], Drop, EVIDENCE),
     ("log", &["Leader"], Drop, EVIDENCE),
-    ("messaging", &["Published", "Partitioned", "TookOver"], Drop, EVIDENCE),
+    (
+        "messaging",
+        &["Published", "Partitioned", "ReplayReceived", "Replayed", "TookOver"],
+        Drop,
+        EVIDENCE,
+    ),
     (
         "pubsub",
         &["Published", "Accepted", "Subscribed", "Unsubscribed", "Watching"],

@@ -144,7 +144,7 @@ impl RecordingFile {
         for entry in entries {
             match entry {
                 Entry::Started(states) if states.iter().any(|it| it.incarnation > 0) => {
-                    let model = match scenario.protocol.entry.info.fault_model {
+                    let model = match scenario.fault_model() {
                         FaultModel::CrashRecovery => "",
                         _ => "; a restart is outside the protocol's fault model",
                     };

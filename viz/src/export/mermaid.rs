@@ -120,6 +120,8 @@ mod tests {
         let trace = Trace {
             requests: Default::default(),
             values: Vec::new(),
+            link_events: Vec::new(),
+            incomplete_writes: Vec::new(),
             events: (1..).zip(events).map(event).collect(),
             strings: vec!["<b>;".into()],
             faults: vec![engine::trace::FaultName::new("faults[0]", "partition")],

@@ -13,15 +13,15 @@ pub(super) type Inode = u64;
 /// A modification of the directory or of one file's data.
 #[payload]
 pub enum Operation {
-    #[display("create {name} as file {inode}")]
+    #[display("the name {name} for new file {inode}")]
     Create { name: String, inode: Inode },
-    #[display("rename {from} to {to}")]
+    #[display("a rename of {from} to {to}")]
     Rename { from: String, to: String },
-    #[display("remove {name}")]
+    #[display("the removal of {name}")]
     Remove { name: String },
-    #[display("write {} bytes to file {inode} at {offset}", data.len())]
+    #[display("{} bytes to file {inode} at {offset}", data.len())]
     Write { inode: Inode, offset: usize, data: Vec<u8> },
-    #[display("set the length of file {inode} to {length}")]
+    #[display("the length {length} of file {inode}")]
     SetLength { inode: Inode, length: usize },
 }
 
@@ -83,10 +83,10 @@ pub enum Change {
     /// An operation reaches the page cache.
     Buffer(Operation),
     /// The operations numbered below `end` become durable, if they modify the directory or the file `inode`.
-    #[display("sync {}", inode.map_or("the directory".to_owned(), |inode| format!("file {inode}")))]
+    #[display("a sync of {}", inode.map_or("the directory".to_owned(), |inode| format!("file {inode}")))]
     Sync { inode: Option<Inode>, end: u64, is_blocking: bool },
     /// After a crash, these operations replace the page cache and become durable.
-    #[display("recover {} of {unsynced} unsynced operations{}", kept.len(), if *is_torn { ", with a torn write" } else { "" })]
+    #[display("the surviving {} of {unsynced} unsynced operations{}", kept.len(), if *is_torn { ", with a torn write" } else { "" })]
     Recover { kept: Vec<Operation>, unsynced: usize, is_torn: bool },
 }
 

@@ -4,13 +4,14 @@ mod args;
 mod budget;
 mod failures;
 mod known_failures;
+mod next_step;
+mod profiler;
 mod report;
 mod runs_to_failure;
 mod shard;
 mod shrink;
 mod table;
 
-use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -42,13 +43,13 @@ use crate::saved::search::{SCHEMA, ScenarioResult, SearchResults};
 
 pub use args::{CheckArgs, FaultFamilies};
 use budget::Budget;
+use failures::Findings;
+use profiler::Profiler;
 use shard::{save_shard, search_id};
 use table::format_summary_table;
 
 /// The distance between the seeds of the first runs of two consecutive values of `--seed`.
 const RUNS_PER_SEARCH_SEED: u64 = 1_000_000_000;
-/// An example scenario with event-triggered faults.
-const TRIGGER_EXAMPLE: &str = "double-vote";
 
 /// Runs the search for each scenario, or shrinks a saved run.
 pub fn check(
@@ -154,14 +155,6 @@ pub fn search(
         save_shard(out, &results, &args.runs, shard)?;
     }
     args.ci.publish(out, &results.test_cases())?;
-    let has_injected_faults =
-        planned.iter().any(|planned_run| args.chaos_settings(&planned_run.scenario).is_some());
-    let found_nothing = has_injected_faults && worst_exit == Exit::Success && args.only.is_none();
-    if found_nothing && files::find_in_library(registry, Path::new(TRIGGER_EXAMPLE)).is_some() {
-        out.note(format_args!(
-            "note: random faults rarely hit a specific order of events; event-triggered faults can, as in `{TRIGGER_EXAMPLE}`"
-        ));
-    }
     Ok(results)
 }
 
@@ -236,19 +229,18 @@ impl ScenarioCheck<'_> {
         if interrupt::is_requested() {
             return Ok(result.known_failures_exit().worst(Exit::Inconclusive));
         }
-        let stats = self.run_search(&search);
-        result.search = stats.clone();
+        let mut findings = Findings::new(&search, &dir);
+        result.search = self.run_search(&search, &mut findings);
         result.median_runs_to_failure =
-            self.median_runs_to_failure(&search, stats.first_failing_run);
-        out.print(self.summary(&stats));
+            self.median_runs_to_failure(&search, result.search.first_failing_run);
+        out.print(self.summary(&result.search));
         if let Some(median) = &result.median_runs_to_failure {
             out.print(format_args!("  runs until the first failure: {median} (median)\n"));
         }
-        if stats.failed_runs == 0 {
-            return Ok(self.report_no_failure(result));
+        if result.search.failed_runs == 0 {
+            return Ok(self.report_no_failure(&search, result));
         }
-        let exit = self.report_failures(&search, &stats, &dir, result);
-        Ok(exit.worst(result.known_failures_exit()))
+        Ok(self.report_failures(&findings, result).worst(result.known_failures_exit()))
     }
 
     /// Executes the first run twice and returns whether the executions match. Prints an error if they differ.
@@ -307,61 +299,81 @@ impl ScenarioCheck<'_> {
         self.args.jobs.unwrap_or_else(cpu_count)
     }
 
-    fn run_search(&self, search: &Search<'_>) -> SearchReport {
-        let (out, name) = (self.out, &self.planned_run.scenario.name);
-        let runs = match self.args.long {
+    /// Executes the runs and minimizes their failures. The first failure is minimized before the search continues.
+    fn run_search(&self, search: &Search<'_>, findings: &mut Findings<'_>) -> SearchReport {
+        let seeds = match self.args.long {
             Some(_) => SearchSeeds::unsharded(1, u64::MAX),
             None => self.args.seeds,
         };
-        let runs = SearchSeeds {
-            first: self.seed_of(runs.first),
-            last: self.seed_of(runs.last),
+        let seeds = SearchSeeds {
+            first: self.seed_of(seeds.first),
+            last: self.seed_of(seeds.last),
             shard: self.shard,
         };
+        let (mut stats, mut profiler) = (SearchReport::new(search), Profiler::default());
+        self.run_seeds(search, seeds, &mut stats, &mut profiler);
+        let rest = seeds
+            .skip(stats.runs + stats.skipped_runs)
+            .filter(|_| stats.failed_runs > 0 && !self.args.first);
+        if let Some(rest) = rest {
+            // Later runs with the same failure are not reclassified yet, because they may have another bug.
+            self.minimize_failures(findings, &mut stats.clone());
+            self.run_seeds(search, rest, &mut stats, &mut profiler);
+        }
+        if let Some((property, percent)) = profiler.dominant_checker(search.scenario) {
+            let name = &search.scenario.name;
+            self.out.note(format_args!("{name}: checking `{property}` took {percent}% of the search's time; a search without that assertion, or with fewer requests, makes more runs"));
+        }
+        self.minimize_failures(findings, &mut stats);
+        stats
+    }
+
+    /// Adds runs to `stats` until the seeds or the time end, or until the first failure of the search.
+    fn run_seeds(
+        &self,
+        search: &Search<'_>,
+        seeds: SearchSeeds,
+        stats: &mut SearchReport,
+        profiler: &mut Profiler,
+    ) {
+        let (out, name) = (self.out, &self.planned_run.scenario.name);
         let mut progress = match self.args.long {
             Some(_) => Progress::unbounded(out.is_quiet()),
             None => {
-                let count = usize::try_from(runs.count()).unwrap_or(usize::MAX);
-                Progress::new(count, out.is_quiet())
+                Progress::new(usize::try_from(seeds.count()).unwrap_or(usize::MAX), out.is_quiet())
             }
         };
         progress.set_message(name);
-        let mut stats = SearchReport::new(search);
-        let mut reported = BTreeSet::new();
-        let is_time_up =
-            |has_failure| self.budget.is_some_and(|budget| budget.is_exhausted(has_failure));
-        let has_result = AtomicBool::new(false);
+        let (had_failure, has_result) = (stats.failed_runs > 0, AtomicBool::new(stats.runs > 0));
         let should_continue = || {
-            let has_result = has_result.load(Ordering::Relaxed);
-            if self.budget.is_some_and(|it| it.cancels_runs(has_result)) {
-                return ControlFlow::Break(());
+            let is_over = |it: Budget| {
+                it.cancels_runs(has_result.load(Ordering::Relaxed))
+                    || had_failure && it.is_exhausted(true)
+            };
+            if self.budget.is_some_and(is_over) {
+                ControlFlow::Break(())
+            } else {
+                interrupt::poll()
             }
-            interrupt::poll()
         };
-        let options =
-            RunOptions { check_determinism: self.args.check_determinism, ..RunOptions::default() };
-        let skipped =
-            search.run_with(&options, runs, self.jobs(), &should_continue, &mut |trial| {
+        stats.skipped_runs += profiler.observe(|profile| {
+            let options = RunOptions {
+                check_determinism: self.args.check_determinism,
+                profile: Some(profile),
+                ..RunOptions::default()
+            };
+            search.run_with(&options, seeds, self.jobs(), &should_continue, &mut |trial| {
                 has_result.store(true, Ordering::Relaxed);
-                let run = trial.seed - self.seed_of(0);
-                for failure in &trial.failures {
-                    if reported.insert(failure.property.clone()) {
-                        let property = &failure.property;
-                        progress.suspend(|| {
-                            out.note(format_args!("{name}: run {run} violates {property}"))
-                        });
-                    }
-                }
-                stats.add(run, trial);
+                stats.add(trial.seed - self.seed_of(0), trial);
                 progress.increment();
-                match stats.failed_runs > 0 && (self.args.first || is_time_up(true)) {
-                    true => ControlFlow::Break(()),
-                    false => should_continue(),
+                if stats.failed_runs > 0 && !had_failure {
+                    ControlFlow::Break(())
+                } else {
+                    should_continue()
                 }
-            });
-        stats.skipped_runs = skipped;
+            })
+        });
         progress.finish();
-        stats
     }
 }
 

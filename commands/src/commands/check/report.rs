@@ -3,20 +3,20 @@
 use std::fmt::Write;
 
 use kernel::summary::pluralize;
-use scenarios::search::{Failure, FailureGroup, FaultFamily, Occurrences, Search, SearchReport};
+use scenarios::search::{FaultFamily, Occurrences, Search, SearchReport};
 
 use super::ScenarioCheck;
 use super::args::FaultFamilies;
 use crate::exit::Exit;
 use crate::interrupt;
 use crate::output::console::Style;
+use crate::output::coverage::{few_runs, format_coverage};
 use crate::plan::{self, PlannedRun};
 use crate::saved::search::ScenarioResult;
 use crate::shell::{program_name, shell_join};
 
 impl ScenarioCheck<'_> {
-    /// Summarizes a search: the number of runs, the inconclusive runs, the marks that were never recorded and the
-    /// faults that never fired.
+    /// Summarizes a search: the number of runs, the inconclusive runs, the coverage and the faults that never fired.
     pub(super) fn summary(&self, stats: &SearchReport) -> String {
         let name = self.out.style(Style::Bold, &self.planned_run.scenario.name);
         let faults = match self.chaos {
@@ -49,9 +49,8 @@ impl ScenarioCheck<'_> {
             let _ = writeln!(text, "  inconclusive in run {run}: {reason}");
             let _ = write!(text, "  {reproduce_line}");
         }
-        let unreached_marks = &stats.unreached_marks;
-        if !unreached_marks.is_empty() {
-            let _ = writeln!(text, "  never reached: {}", unreached_marks.join(", "));
+        if stats.failed_runs == 0 {
+            text += &format_coverage(stats);
         }
         let unfired = &stats.unfired_faults;
         if !unfired.is_empty() {
@@ -80,7 +79,11 @@ impl ScenarioCheck<'_> {
     }
 
     /// Prints the verdict of a search that found no failure.
-    pub(super) fn report_no_failure(&self, result: &mut ScenarioResult) -> Exit {
+    pub(super) fn report_no_failure(
+        &self,
+        search: &Search<'_>,
+        result: &mut ScenarioResult,
+    ) -> Exit {
         let out = self.out;
         result.reason = match interrupt::is_requested() {
             true => Some("the search was interrupted".to_owned()),
@@ -118,18 +121,16 @@ impl ScenarioCheck<'_> {
                     format!(", apart from the expected violations: {}", expected.join(", "))
                 }
             };
-            out.print(format_args!("{pass}   no failure found{expected}\n"));
+            out.print(format_args!(
+                "{pass}   no failure found{expected}{}\n",
+                few_runs(&result.search)
+            ));
+            result.next = self.next_step(search, &result.search);
+            if let Some(next) = result.next.as_ref().filter(|_| !out.is_captured()) {
+                out.print(next);
+            }
         }
         exit
-    }
-
-    /// Prints the failures of a group, except the one that was `shown`.
-    pub(super) fn report_related_failures(&self, group: &FailureGroup, shown: &Failure, runs: u64) {
-        for (failure, occurrences) in group.failures().filter(|(it, _)| *it != shown) {
-            let (property, summary) =
-                (&failure.property, frequency(occurrences, runs) + &failure.describe_needs());
-            self.out.print(format_args!("also violated   {property}, {summary}\n"));
-        }
     }
 
     /// Returns the footer line with the command that reproduces a run of the search.
@@ -143,7 +144,7 @@ impl ScenarioCheck<'_> {
     /// Returns the command that reproduces a run of the search.
     pub(super) fn reproduce_command(&self, run: u64) -> String {
         let program = program_name();
-        let PlannedRun { file, variant, scenario, .. } = self.planned_run;
+        let PlannedRun { file, variant, .. } = self.planned_run;
         let overrides = &self.args.overriding;
         if self.chaos.is_none() {
             let arguments = plan::reproduce_arguments_for(
@@ -154,6 +155,18 @@ impl ScenarioCheck<'_> {
             );
             return format!("{program} run {}", shell_join(&arguments));
         }
+        let arguments = [
+            self.scenario_arguments(),
+            self.chaos_arguments(),
+            vec!["--run".to_owned(), run.to_string()],
+        ];
+        format!("{program} check {}", shell_join(&arguments.concat()))
+    }
+
+    /// Returns the arguments that select and override the scenario.
+    pub(super) fn scenario_arguments(&self) -> Vec<String> {
+        let PlannedRun { file, variant, scenario, .. } = self.planned_run;
+        let overrides = &self.args.overriding;
         let mut arguments =
             plan::reproduce_arguments_for(file, variant.as_deref(), scenario.seed, overrides);
         if overrides.seed.is_none()
@@ -161,6 +174,12 @@ impl ScenarioCheck<'_> {
         {
             arguments.drain(seed..seed + 2);
         }
+        arguments
+    }
+
+    /// Returns the arguments that select the random faults.
+    pub(super) fn chaos_arguments(&self) -> Vec<String> {
+        let mut arguments = Vec::new();
         if let Some(FaultFamilies(families)) = &self.args.chaos {
             let families: Vec<&str> = families.iter().map(|family| family.name()).collect();
             let families = match families.len() == FaultFamily::ALL.len() {
@@ -175,8 +194,7 @@ impl ScenarioCheck<'_> {
         if self.args.vary_settings {
             arguments.push("--vary-settings".to_owned());
         }
-        arguments.extend(["--run".to_owned(), run.to_string()]);
-        format!("{program} check {}", shell_join(&arguments))
+        arguments
     }
 }
 

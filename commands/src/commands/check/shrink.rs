@@ -4,7 +4,7 @@ use scenarios::format::{Overrides, Trust};
 use scenarios::registry::Registry;
 use scenarios::run::evaluate;
 use scenarios::run::{RunOptions, Verdict};
-use scenarios::search::{Failure, ScenarioLoader};
+use scenarios::search::{Failure, ScenarioLoader, ShrinkOptions};
 use scenarios::storage::OutputPath;
 use scenarios::storage::run_directory;
 
@@ -69,11 +69,7 @@ pub(super) fn shrink(
     };
     let dir =
         failures_dir(&OutputPath::named(args.out.clone().unwrap_or_default()), &scenario.name);
-    let message = format!("shrinking {}", failure.property);
-    let minimized = minimize(loader, &[(scenario, failure)], 1, None, out, &message);
-    let Some(minimized) = minimized else {
-        return Ok(Exit::Internal);
-    };
+    let minimized = minimize(loader, &scenario, failure, ShrinkOptions::default(), None, out);
     out.note(format_args!("{} runs", minimized.runs));
     let result = save_and_run(out, loader, &dir, &minimized, &RunnerArgs::with_runs_dir(runs));
     let exit = result.map_or_else(|error| out.report(error), |(exit, _)| exit);

@@ -257,7 +257,7 @@ fn explain_mark(registry: &Registry, name: &str) -> Option<String> {
         let of = entry.info.name;
         entry.marks.iter().map(move |mark| (of, mark))
     });
-    let common = marks::COMMON.iter().map(|mark| ("any protocol", mark));
+    let common = marks::common().map(|mark| ("any protocol", mark));
     // Protocols can give different meanings to one name.
     let mut meanings: Vec<(&str, Vec<&str>)> = Vec::new();
     for (of, mark) in protocol_marks.chain(common).filter(|(_, mark)| mark.name == name) {
@@ -361,7 +361,7 @@ mod tests {
         for metric in registry.metrics() {
             add(metric.name, metric.description);
         }
-        for mark in entries.iter().flat_map(|it| it.marks).chain(marks::COMMON) {
+        for mark in entries.iter().flat_map(|it| it.marks).chain(marks::common()) {
             add(mark.name, mark.description);
         }
         assert!(names.len() > 1_000, "{}", names.len());

@@ -112,7 +112,7 @@ fn catalog(registry: &Registry, reference: &Reference) -> [(&'static str, Vec<It
         .metrics()
         .into_iter()
         .map(|entry_info| item(entry_info.name, entry_info.description));
-    let marks = entries.flat_map(|entry| entry.marks).chain(scenarios::marks::COMMON);
+    let marks = entries.flat_map(|entry| entry.marks).chain(scenarios::marks::common());
     let files = registry.library().iter();
     let scenarios = files.filter_map(|file| Some(item(file.scenario_name()?, &file.summary())));
     [

@@ -6,6 +6,7 @@ use std::io::Write;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use engine::trace::TraceEventKind;
 use engine::trace::{Trace, TraceEvent, causes};
 use kernel::canonical::StableHasher;
 use kernel::id::NodeId;
@@ -15,6 +16,7 @@ use scenarios::storage::bundle::is_bundle;
 use scenarios::storage::run_directory::{self, open_trace};
 use scenarios::storage::trace::TraceHeader;
 use scenarios::storage::{OutputFile, OutputPath};
+use std::collections::BTreeSet;
 use viz::export::{csv, dot, jsonl, mermaid, otlp, pcapng, perfetto, shiviz};
 use viz::space_time::{self, SpaceTimeDiagram};
 
@@ -176,6 +178,23 @@ fn candidate_events<'t>(
         .chain(related)
         .flat_map(|event| causes::causal_chain(trace, event))
         .collect();
+    // A step of the explanation also shows the node's outputs, and the messages that faults dropped.
+    let cited = BTreeSet::from_iter(
+        history.iter().map(|it| it.id).filter(|_| violations.iter().any(|it| it.event == event)),
+    );
+    for effect in &trace.events {
+        let is_fault = effect.kind.fields().msg.and(effect.kind.fields().fault).is_some();
+        match trace.get(effect.cause) {
+            Some(send) if is_fault && cited.contains(&send.cause) => history.extend([send, effect]),
+            Some(input)
+                if matches!(effect.kind, TraceEventKind::Deliver(_))
+                    && cited.contains(&input.id) =>
+            {
+                history.push(effect)
+            }
+            _ => (),
+        }
+    }
     history.sort_by_key(|trace_event| trace_event.id);
     history.dedup_by_key(|trace_event| trace_event.id);
     Ok((history, format!("{}: causal history of event {event}", header.name)))

@@ -4,6 +4,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 
+use crate::output::coverage::{few_runs, format_coverage};
 use kernel::summary::pluralize;
 use scenarios::search::{Failure, FailureGroup, Occurrences, SearchReport};
 use scenarios::storage::OutputPath;
@@ -178,6 +179,7 @@ fn merge_scenario(parts: &[&ScenarioResult], missing: Option<&str>) -> ScenarioR
         }
     }
     merged.verdict = merged.verdict.worst(merged.known_failures_exit());
+    merged.next = parts[0].next.clone().filter(|_| merged.verdict == Exit::Success);
     merged
 }
 
@@ -223,6 +225,9 @@ fn format_report(result: &ScenarioResult) -> String {
     let SearchReport { runs, failed_runs, inconclusive_runs, .. } = &result.search;
     let mut text =
         format!("{name}   {runs} runs, {failed_runs} failed, {inconclusive_runs} inconclusive\n");
+    if *failed_runs == 0 {
+        text += &format_coverage(&result.search);
+    }
     // Writing to a String cannot fail.
     for known in result.remaining_failures() {
         let _ = writeln!(text, "  known  {}   {}", known.file, known.status());
@@ -242,9 +247,11 @@ fn format_report(result: &ScenarioResult) -> String {
             };
         }
     }
-    let passed = (result.verdict == Exit::Success).then_some("no failure found");
-    let detail = passed.or(result.reason.as_deref()).map(|detail| format!("   {detail}"));
-    format!("{text}{}{}\n", verdict_label(result.verdict), detail.unwrap_or_default())
+    let passed = (result.verdict == Exit::Success)
+        .then(|| format!("no failure found{}", few_runs(&result.search)));
+    let detail = passed.or(result.reason.clone()).map(|detail| format!("   {detail}"));
+    let next = result.next.as_ref().map(ToString::to_string).unwrap_or_default();
+    format!("{text}{}{}\n{next}", verdict_label(result.verdict), detail.unwrap_or_default())
 }
 
 const fn verdict_label(verdict: Exit) -> &'static str {

@@ -16,10 +16,10 @@ use alloc::vec::Vec;
 use core::convert::identity;
 use core::mem;
 
+use kernel::canonical::digest;
 use kernel::env::Env;
 use kernel::invariant::{Invariant, LayerRef};
 use kernel::prelude::*;
-use kernel::summary::is_of_kind;
 
 use super::behavior::ByzantineBehavior;
 use super::mutation::{flip_bit, replace_string};
@@ -269,6 +269,11 @@ impl Attack {
         }
         self.history.push_back(transmit);
     }
+}
+
+/// Returns whether a message has one of the `kinds`. An empty list matches every message.
+fn is_of_kind(msg: &AnyMessage, kinds: &[String]) -> bool {
+    kinds.is_empty() || kinds.iter().any(|kind| kind == digest(msg).kind)
 }
 
 /// Applies a behavior to each send in place. Returns whether the behavior fired.

@@ -36,27 +36,13 @@ impl Quorums {
         self.f.unwrap_or(nodes.saturating_sub(1) / 3)
     }
 
-    /// Returns the number of Byzantine processes that these quorums actually tolerate.
-    ///
-    /// The result is the largest number of Byzantine processes that meets three conditions:
-    ///
-    /// * The number is at most f and less than N/3.
-    /// * Any two quorums intersect in a correct process.
-    /// * The correct processes form a quorum.
+    /// Returns the claimed fault tolerance, which is f. It does not depend on `quorum`, because a wrong quorum size must not
+    /// disable the faults that expose it.
     #[must_use]
-    pub fn fault_tolerance(&self, nodes: u32) -> u32 {
-        let quorum = self.echo_quorum(nodes);
-        self.max_faulty(nodes)
-            .min(nodes.saturating_sub(1) / 3)
-            .min(quorum.saturating_mul(2).saturating_sub(nodes + 1))
-            .min(nodes.saturating_sub(quorum))
-    }
-
-    /// Returns [`Quorums::fault_tolerance`] as the bound of a fault model.
     pub fn fault_model(&self, nodes: u32) -> FaultTolerance {
         FaultTolerance {
-            max_faulty: self.fault_tolerance(nodes),
-            rule: "n > 3f",
+            max_faulty: self.max_faulty(nodes).min(nodes),
+            rule: if self.f.is_some() { "its setting `f`" } else { "n > 3f" },
             faultable_nodes: FaultTolerance::ANY_NODE,
         }
     }
@@ -101,17 +87,12 @@ mod tests {
         }
     }
 
-    /// The default quorums tolerate the largest f with N > 3f. If f is set too high or the quorum size too low, fewer
-    /// faults are tolerated.
     #[test]
-    fn fault_tolerance_depends_on_quorum_size() {
-        for n in 1..=100 {
-            assert_eq!(Quorums::new(None, None).fault_tolerance(n), (n - 1) / 3, "{n}");
+    fn fault_tolerance_does_not_depend_on_quorum_size() {
+        for (n, quorum) in (1..=20).flat_map(|n| (1..=n).map(move |quorum| (n, Some(quorum)))) {
+            assert_eq!(Quorums::new(None, quorum).fault_model(n).max_faulty, (n - 1) / 3);
+            assert_eq!(Quorums::new(Some(1), quorum).fault_model(n).max_faulty, 1);
         }
-        assert_eq!(Quorums::new(Some(1), None).fault_tolerance(7), 1);
-        assert_eq!(Quorums::new(Some(1), None).fault_tolerance(3), 0);
-        assert_eq!(Quorums::new(Some(1), Some(2)).fault_tolerance(3), 0);
-        assert_eq!(Quorums::new(Some(2), Some(4)).fault_tolerance(6), 1);
     }
 
     #[test]

@@ -14,7 +14,8 @@ use core::marker::PhantomData;
 use derive_more::Display;
 use kernel::canonical::serialize_framed;
 use kernel::disk::DiskPair;
-use kernel::env::Env;
+use kernel::env::{Env, LinkEvent, LinkMessage};
+use kernel::invariant::LayerRef;
 use kernel::prelude::*;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
@@ -101,6 +102,9 @@ impl<M: Payload, Q: Guarantee> Protocol for AnyLink<M, Q> {
             dispatch_leave(layers, &mut fx.map_effects(to_typed_effect));
         }
     }
+
+    /// The links have no invariants, and explanations omit their state.
+    fn visit_layers<'a>(&'a self, _: &'a Self::Disk, _: &mut dyn FnMut(LayerRef<'a>)) {}
 }
 
 /// Passes an event to the layers. This function is not generic, so it is compiled only once.
@@ -110,10 +114,27 @@ fn dispatch(layers: &mut Layers, event: Event<Layers>, fx: &mut dyn Emit<Layers>
         Event::Request(sent) => reachable_count(sent.to, is_flooding, fx.env()),
         _ => 0,
     };
+    if fx.env().link_events.is_some() {
+        report(&event, fx.env());
+    }
     let mut counter = SendCounter { uncounted, fx };
     layers.on(event, &mut counter);
     // The layers have buffered or dropped the remaining messages.
     counter.count(counter.uncounted);
+}
+
+/// Reports a send or a timeout to the driver.
+#[cold]
+fn report(event: &Event<Layers>, env: &mut Env) {
+    let event = match event {
+        Event::Request(Transmit { to, msg }) => LinkEvent::Sent(
+            to.receivers(env.me, &env.overlay).iter().collect(),
+            LinkMessage::new(msg),
+        ),
+        Event::Timer(_) => LinkEvent::Timeout,
+        _ => return,
+    };
+    env.link_events.get_or_insert_default().push(event);
 }
 
 /// Returns the number of other nodes in a group that a message can reach.
@@ -147,6 +168,11 @@ impl Emit<Layers> for SendCounter<'_> {
                 Hop::Flooded(flood) => reachable_count(flood.to, true, self.env()),
             };
             self.count(messages.min(self.uncounted));
+        }
+        if let Effect::Indicate(Arrival { from, msg }) = &effect
+            && let Some(events) = &mut self.fx.env().link_events
+        {
+            events.push(LinkEvent::Received(*from, LinkMessage::new(msg)));
         }
         self.fx.emit(effect);
     }
@@ -291,31 +317,31 @@ mod tests {
     #[test]
     fn behaves_like_the_configured_link() {
         let expected: [(&[&str], &[&str], &[&str]); 6] = [
-            (&["One(NodeId(1)) 7"], &["deliver 7 from n0"], &[]),
+            (&["One(n1) 7"], &["deliver 7 from n0"], &[]),
             (
-                &["One(NodeId(1)) Msg{#0 7}", "arm retransmit"],
-                &["deliver 7 from n0", "One(NodeId(0)) Ack{#0}"],
+                &["One(n1) Msg{#0 7}", "arm retransmit"],
+                &["deliver 7 from n0", "One(n0) Ack{#0}"],
                 &["disarm retransmit"],
             ),
             (
-                &["One(NodeId(1)) Msg{#0 7}", "arm retransmit"],
-                &["deliver 7 from n0", "One(NodeId(0)) Ack{#0}"],
+                &["One(n1) Msg{#0 7}", "arm retransmit"],
+                &["deliver 7 from n0", "One(n0) Ack{#0}"],
                 &["disarm retransmit"],
             ),
             (
-                &["One(NodeId(1)) Msg{#0 7}", "arm retransmit"],
-                &["write #0 7 from n0", "deliver 7 from n0", "One(NodeId(0)) Ack{#0}"],
+                &["One(n1) Msg{#0 7}", "arm retransmit"],
+                &["write #0 7 from n0", "deliver 7 from n0", "One(n0) Ack{#0}"],
                 &["disarm retransmit"],
             ),
             // In a stack of layers, indications are emitted after requests.
             (
-                &["One(NodeId(1)) Msg{#0 Seq{0 7}}", "arm retransmit"],
-                &["One(NodeId(0)) Ack{#0}", "deliver 7 from n0"],
+                &["One(n1) Msg{#0 Seq{0 7}}", "arm retransmit"],
+                &["One(n0) Ack{#0}", "deliver 7 from n0"],
                 &["disarm retransmit"],
             ),
             (
-                &["One(NodeId(1)) Sealed{Msg{#0 7}}", "arm retransmit"],
-                &["deliver 7 from n0", "One(NodeId(0)) Sealed{Ack{#0}}"],
+                &["One(n1) Sealed{Msg{#0 7}}", "arm retransmit"],
+                &["deliver 7 from n0", "One(n0) Sealed{Ack{#0}}"],
                 &["disarm retransmit"],
             ),
         ];

@@ -344,10 +344,7 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
     fn on_replay(&mut self, id: MessageId, replay: Replay, fx: &mut impl Effects<Self>) {
         if !self.store.has_accepted(id) {
             let partition = self.settings.partition;
-            fx.indicate(match partition {
-                Some(partition) => MessageEvent::ReplayReceived { id, replay, partition },
-                None => MessageEvent::Replayed { id, replay, partition },
-            });
+            fx.indicate(MessageEvent::ReplayReceived { id, replay, partition });
             let mut changes = vec![LogChange::Replayed { id, replay }];
             if replay.start_offset == 0 {
                 // A replay from offset 0 resets the counts of the affected groups.
@@ -359,9 +356,7 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
             }
             self.write(changes, fx);
             // An output waits only for the writes before it, and the write of a deposed leader never commits.
-            if partition.is_some() {
-                fx.indicate(MessageEvent::Replayed { id, replay, partition });
-            }
+            fx.indicate(MessageEvent::Replayed { id, replay, partition });
             self.report_counts(self.store.counts(), fx);
             let groups = self.settings.groups.numbers();
             for group in groups.filter(|group| replay.applies_to(*group)) {

@@ -39,8 +39,8 @@ pub(super) fn every_record_replayed() -> impl Checker<Messaging> {
                 MessageEvent::ReplayReceived { replay, partition, .. }
                     if replay.start_offset == 0 =>
                 {
-                    let copies = log.copies(Some(*partition)).collect();
-                    log.unread.insert((node, Some(*partition), *replay), copies);
+                    let copies = log.copies(*partition).collect();
+                    log.unread.insert((node, *partition, *replay), copies);
                 }
                 MessageEvent::Replayed { replay, partition, .. } if replay.start_offset == 0 => {
                     let unread = log.unread.get(&(node, *partition, *replay));

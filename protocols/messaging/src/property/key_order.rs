@@ -21,8 +21,7 @@ use crate::{MessageId, ProducerId};
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct KeyOrder {
     failures: FailurePattern,
-    /// The moment at which each message was published.
-    published: BTreeMap<MessageId, Ignored<Moment>>,
+
     processed: SeenSet<ProducerId>,
     /// The last processed message for each producer, queue and key. Message IDs increase across incarnations.
     last: BTreeMap<(NodeId, u8, Text), (MessageId, Ignored<Moment>)>,
@@ -41,10 +40,7 @@ impl Property<Messaging> for KeyOrder {
                 node,
                 MessageEvent::Processed { id, key, .. } | MessageEvent::Read { id, key, .. },
             ) => (node, id, key),
-            Observation::Indicated(_, MessageEvent::Published(id)) => {
-                self.published.insert(*id, Ignored(moment));
-                return Ok(());
-            }
+
             _ => return Ok(()),
         };
         if self.failures.is_untrusted(*node) || !self.processed.insert_from(id.producer, id.seq) {
@@ -64,7 +60,7 @@ impl Property<Messaging> for KeyOrder {
             );
             return Err(Violation {
                 conflicts_with: Some(since.0),
-                origin: self.published.get(&id.in_queue(0)).map(|at| at.0),
+
                 ..Violation::new(moment, &[node], description)
             });
         }

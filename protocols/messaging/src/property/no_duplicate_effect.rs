@@ -1,6 +1,6 @@
 //! The `no_duplicate_effect` property.
 
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 
 use kernel::property::{
@@ -25,7 +25,7 @@ pub struct NoDuplicateEffect {
     /// The partition that the producer chose for each record, if any.
     partitions: BTreeMap<MessageId, u32>,
     /// The replays that may have started, by request and partition, each with the number of its latest report.
-    replays: BTreeMap<(MessageId, Option<u32>), (Replay, u64)>,
+    replays: BTreeMap<(MessageId, Option<u32>, Replay), u64>,
     replay_reports: u64,
     /// The value of `replay_reports` when each message was published, unless it was 0.
     reports_before: BTreeMap<MessageId, u64>,
@@ -34,18 +34,18 @@ pub struct NoDuplicateEffect {
 impl NoDuplicateEffect {
     fn on_replay(&mut self, id: MessageId, partition: Option<u32>, replay: Replay) {
         self.replay_reports += 1;
-        self.replays.insert((id, partition), (replay, self.replay_reports));
+        self.replays.insert((id, partition, replay), self.replay_reports);
     }
 
     /// Returns the number of replays that can redeliver the message at `offset`.
     fn replay_count(&self, id: MessageId, offset: u64) -> usize {
         let before = self.reports_before.get(&id.in_queue(0)).copied().unwrap_or(0);
         let partition = self.partitions.get(&id.in_queue(0)).copied();
-        let replays = self.replays.iter().filter(|((_, scope), (replay, report))| {
-            (*scope == partition && *report > before)
+        let replays = self.replays.iter().filter(|((_, scope, replay), report)| {
+            (*scope == partition && **report > before)
                 && (replay.applies_to(id.producer.group()) && replay.start_offset <= offset)
         });
-        replays.count()
+        replays.map(|((request, ..), _)| request).collect::<BTreeSet<_>>().len()
     }
 }
 
@@ -68,7 +68,7 @@ impl Property<Messaging> for NoDuplicateEffect {
                 self.on_replay(id, None, replay)
             }
             MessageEvent::ReplayReceived { id, replay, partition } => {
-                self.on_replay(id, Some(partition), replay)
+                self.on_replay(id, partition, replay)
             }
             MessageEvent::Published(id) if self.replay_reports > 0 => {
                 self.reports_before.entry(id).or_insert(self.replay_reports);

@@ -321,7 +321,10 @@ fn replay_affects_only_its_partition() {
     assert_eq!(violated(&history(1)), [""; 0]);
     let read_again = |partition| {
         let replay = Replay::for_all_groups(0);
-        let received = (NodeId(0), MessageEvent::ReplayReceived { id: id(9), replay, partition });
+        let received = (
+            NodeId(0),
+            MessageEvent::ReplayReceived { id: id(9), replay, partition: Some(partition) },
+        );
         violated(&[&history(partition)[..], &[received, read(1, 0, 0, 0)]].concat())
     };
     assert_eq!(read_again(0), [""; 0]);

@@ -136,7 +136,7 @@ pub fn check(h: &History, info: &PropertyInfo) -> Option<Verdict> {
                 let replay_id = |e: &Event<MessageEvent>| {
                     let (request, replay, scope) = match e.value {
                         Replayed { id, replay, partition: None } => (id, replay, None),
-                        ReplayReceived { id, replay, partition } => (id, replay, Some(partition)),
+                        ReplayReceived { id, replay, partition } => (id, replay, partition),
                         _ => return None,
                     };
                     let is_in_range =
@@ -220,9 +220,7 @@ pub fn check(h: &History, info: &PropertyInfo) -> Option<Verdict> {
                 // The replay may have committed at any time since this leader received it.
                 let is_receipt = |x: &&Event<MessageEvent>| {
                     x.node == e.node
-                        && partition.is_some_and(|partition| {
-                            matches!(x.value, ReplayReceived { replay: r, partition: p, .. } if (r, p) == (replay, partition))
-                        })
+                        && matches!(x.value, ReplayReceived { replay: r, partition: p, .. } if (r, p) == (replay, partition))
                 };
                 let received = events_before(&events, e.index)
                     .iter()

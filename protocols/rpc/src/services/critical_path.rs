@@ -26,7 +26,7 @@ use crate::{CallEvent, ErrorCause, IdempotencyKey};
 const FINISHED_MAX: usize = 1_000;
 /// The maximum number of edges whose errors are listed, and of calls that are listed per request.
 const LISTED_MAX: usize = 4;
-const LINES_MAX: usize = 24;
+const LINES_MAX: usize = 40;
 
 /// A span, with the node that reported it and the moment at which it ended.
 #[derive(Clone)]
@@ -90,6 +90,7 @@ impl Explainer<ServiceGraph> for CriticalPath {
             spans: self.requests.get(&root(example.span.key)).unwrap_or(&empty),
             outages: &self.outages,
             lines: Vec::new(),
+            assigned: Vec::new(),
             largest: (SimDuration::ZERO, String::new()),
         };
         tree.add_call(example, 1);
@@ -256,23 +257,25 @@ fn start<S>(reported: &Reported<S>, total: SimDuration) -> SimTime {
     SimTime::from_nanos(reported.end.at.as_nanos().saturating_sub(total.as_nanos()))
 }
 
-/// The description of a call, its last attempt that a server finished, and the calls of that server.
+/// The description of a call, its attempts, and the calls that their servers made.
 struct CallTree<'a> {
     name: &'a dyn Fn(NodeId) -> String,
     spans: &'a RequestSpans,
     outages: &'a Outages,
     lines: Vec<String>,
+    /// The last events of the calls that belong to an attempt.
+    assigned: Vec<u64>,
     /// The longest time that was spent in one place, and a phrase for that place.
     largest: (SimDuration, String),
 }
 
 impl CallTree<'_> {
-    /// Adds a line that ends with the nonzero parts of a span. Each part has a name, a duration and a phrase.
+    /// Adds a line that ends with the nonzero parts of a span. Each part has a name, a duration and a phrase. A part without a phrase is broken down by later lines.
     fn add_line(&mut self, depth: usize, text: &str, parts: &[(&str, SimDuration, String)]) {
         let mut shown = Vec::new();
         for (name, time, place) in parts.iter().filter(|(_, time, _)| *time > SimDuration::ZERO) {
             shown.push(format!("{name} {}", time.rounded()));
-            if *time > self.largest.0 {
+            if *time > self.largest.0 && !place.is_empty() {
                 self.largest = (*time, place.clone());
             }
         }
@@ -280,6 +283,8 @@ impl CallTree<'_> {
             if shown.is_empty() { String::new() } else { format!(" ({})", shown.join(", ")) };
         if self.lines.len() < LINES_MAX {
             self.lines.push(format!("{}{text}{parts}", "  ".repeat(depth)));
+        } else if self.lines.len() == LINES_MAX {
+            self.lines.push("  … and more calls".to_owned());
         }
     }
 
@@ -308,42 +313,72 @@ impl CallTree<'_> {
             attempts => format!(" and {attempts} attempts"),
         };
         let text = format!("{edge}: {} after {}{attempts}", span.status, span.total.rounded());
+        let during = start(call, span.total)..=call.end.at;
+        let attempts = spans.served.iter().filter(|it| it.span.key == span.key);
+        let mut attempts: Vec<_> =
+            attempts.filter(|it| during.contains(&start(it, it.span.total))).collect();
+        attempts.sort_by_key(|it| start(it, it.span.total));
+        // The time of the earlier attempts is then attributed to their parts.
+        let has_all_attempts = attempts.len() >= span.attempts as usize;
+        let retries = if has_all_attempts {
+            String::new()
+        } else {
+            format!("in the earlier attempts and the backoff of {edge}")
+        };
         let parts = [
             ("pool", span.pool, format!("waiting for the pool of {edge}")),
-            ("retries", span.retries, format!("in the earlier attempts and the backoff of {edge}")),
+            ("retries", span.retries, retries),
             ("connect", span.connect, format!("in the handshakes of {edge}")),
         ];
         self.add_line(depth, &text, &parts);
-
-        let during = start(call, span.total)..=call.end.at;
-        let attempts = spans.served.iter().filter(|it| it.span.key == span.key);
-        let attempts = attempts.filter(|it| during.contains(&start(it, it.span.total)));
-        // The attempt that ended the call may not be the latest one, if the call was hedged.
-        let is_decisive =
-            |it: &Reported<ServerSpan>| error(span).is_none() && it.end.at <= call.end.at;
-        let Some(served) = attempts.max_by_key(|it| (is_decisive(it), start(it, it.span.total)))
-        else {
-            if let Some(host) = span.host {
-                self.add_unanswered(call, host, depth + 1);
+        for served in &attempts {
+            let arrival = format_instant(start(served, served.span.total));
+            let prefix =
+                if span.attempts > 1 { format!("attempt at {arrival}, ") } else { String::new() };
+            self.add_attempt(served, &prefix, depth);
+        }
+        match (span.host, attempts.len()) {
+            (Some(host), 0) => self.add_unanswered(call, host, depth + 1),
+            (_, finished @ 1..) if !has_all_attempts => {
+                let others = pluralize(u64::from(span.attempts) - finished as u64, "other attempt");
+                self.add_line(depth + 1, &format!("no server finished {others}"), &[]);
             }
-            return;
-        };
+            _ => (),
+        }
+    }
+
+    /// Describes an attempt that a server finished, and the calls of that server.
+    fn add_attempt(&mut self, served: &Reported<ServerSpan>, prefix: &str, depth: usize) {
+        let spans = self.spans;
         let (server, ServerSpan { status, total, queue, service, .. }) =
             ((self.name)(served.node), &served.span);
         let parts = [
             ("queue", *queue, format!("in the queue of {server}")),
             ("service", *service, format!("of service time at {server}")),
         ];
-        self.add_line(depth + 1, &format!("{server}: {status} after {}", total.rounded()), &parts);
+        self.add_line(
+            depth + 1,
+            &format!("{prefix}{server}: {status} after {}", total.rounded()),
+            &parts,
+        );
 
         let during = start(served, *total)..=served.end.at;
         let is_nested = |it: &&Reported<CallSpan>| {
             it.node == served.node
-                && it.span.parent == Some(span.key.subcall)
+                && it.span.parent == Some(served.span.key.subcall)
                 && during.contains(&start(it, it.span.total))
                 && during.contains(&it.end.at)
         };
-        let mut nested: Vec<_> = spans.calls.iter().filter(is_nested).collect();
+        // Overlapping attempts make the same calls, so each one takes the earliest that is still unassigned.
+        let mut nested: Vec<_> = spans
+            .calls
+            .iter()
+            .filter(|it| !self.assigned.contains(&it.end.event))
+            .filter(is_nested)
+            .collect();
+        nested.sort_by_key(|it| (it.span.key, start(it, it.span.total)));
+        nested.dedup_by_key(|it| it.span.key);
+        self.assigned.extend(nested.iter().map(|it| it.end.event));
         nested.sort_by_key(|it| Reverse((error(&it.span).is_some(), it.span.total)));
         let omitted = nested.split_off(nested.len().min(LISTED_MAX));
         nested.sort_by_key(|it| it.span.key);

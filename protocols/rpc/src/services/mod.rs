@@ -12,6 +12,7 @@
 
 mod autoscaler;
 mod cache;
+mod capacities;
 mod critical_path;
 mod data;
 mod framing;

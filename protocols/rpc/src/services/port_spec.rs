@@ -72,6 +72,17 @@ impl PortSpec for ServiceGraph {
         ]
     }
 
+    fn is_metric_sample(indication: &Indication) -> bool {
+        matches!(
+            indication,
+            Indication::Called(_)
+                | Indication::Served(_)
+                | Indication::Capacity(_)
+                | Indication::Usage(_)
+                | Indication::Peak(_)
+        )
+    }
+
     const SPAN: Option<fn(&Self::Indication) -> Option<RequestSpan>> = Some(request_span);
 
     fn explainer(bound: &ViolatedBound<'_>) -> Option<Box<dyn Explainer<Self>>> {

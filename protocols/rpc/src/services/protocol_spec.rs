@@ -2,7 +2,9 @@
 
 use alloc::boxed::Box;
 use alloc::format;
+use alloc::string::String;
 use alloc::sync::Arc;
+use alloc::vec::Vec;
 
 use base::link::tcp::{Segment, Tcp, Tls};
 use kernel::prelude::*;
@@ -143,6 +145,15 @@ impl ProtocolSpec for ServicesSettings {
                 "the limit is 1GiB",
             );
         }
+    }
+
+    fn doubled_capacities(&self) -> Vec<(String, Self)> {
+        let graphs = self.graph.doubled_capacities().into_iter();
+        graphs
+            .map(|(name, graph)| {
+                (name, ServicesSettings { graph: SharedGraph(Arc::new(graph)), ..self.clone() })
+            })
+            .collect()
     }
 
     fn expect_duplicates(&mut self) {

@@ -82,6 +82,36 @@ pub(super) struct Costs {
 }
 
 impl ServerSettings {
+    /// Returns a copy for each limit that can be doubled, with the name and the value of that limit.
+    pub(super) fn doubled_limits(
+        self,
+    ) -> impl Iterator<Item = (&'static str, u32, ServerSettings)> {
+        let double = |count: u32| count.saturating_mul(2);
+        let with = |kind| ServerSettings { kind, ..self };
+        let concurrency = match self.kind {
+            ServerKind::SingleThreaded => {
+                Some(("threads", 1, with(ServerKind::Threads { count: 2 })))
+            }
+            ServerKind::Threads { count } => {
+                Some(("threads", count, with(ServerKind::Threads { count: double(count) })))
+            }
+            ServerKind::Prefork { processes } => Some((
+                "processes",
+                processes,
+                with(ServerKind::Prefork { processes: double(processes) }),
+            )),
+            ServerKind::Workers { processes, threads } => Some((
+                "threads",
+                threads,
+                with(ServerKind::Workers { processes, threads: double(threads) }),
+            )),
+            ServerKind::ThreadPerRequest | ServerKind::EventLoop => None,
+        };
+        let cores = ("cores", self.cores, ServerSettings { cores: double(self.cores), ..self });
+        let queue = ("queue", self.queue, ServerSettings { queue: double(self.queue), ..self });
+        [cores].into_iter().chain(concurrency).chain([queue])
+    }
+
     /// Returns whether the node uses several cores, but each of its processes can use only one.
     pub(super) const fn confines_request_to_one_core(&self) -> bool {
         self.cores > 1 && matches!(self.kind, ServerKind::Prefork { .. })

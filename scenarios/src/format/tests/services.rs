@@ -15,7 +15,7 @@ use super::{Fixture, REGISTRY};
 use crate::format::{NodeSet, Scenario, describe, read, render_diagnostic_line};
 use crate::registry::Registry;
 use crate::run::{RunOptions, Verdict, run};
-use crate::search::{Failure, ScenarioLoader, shrink};
+use crate::search::{Failure, ScenarioLoader, ShrinkOptions, shrink};
 
 #[derive(Clone, Debug, Settings)]
 struct Services {
@@ -287,7 +287,14 @@ fn reports_and_minimized_scenarios_show_names() {
         registry: registry.entries(),
     };
     let failure = &Failure::from_run(&run)[0];
-    let text = shrink(loader, &scenario, failure, 500, &|| ControlFlow::Continue(())).text();
+    let text = shrink(
+        loader,
+        &scenario,
+        failure,
+        ShrinkOptions { runs_max: 500, ..ShrinkOptions::default() },
+        &|| ControlFlow::Continue(()),
+    )
+    .text();
     assert!(text.contains(r#"faults: [Crash(node: "db""#), "{text}");
     assert_eq!(try_read(&Fixture::new(&text)).unwrap().nodes, 4);
 }

@@ -32,6 +32,7 @@ pub fn keys_from_seed(seed: u64) -> Keys {
 #[derive(Clone, Copy, Debug)]
 pub(in crate::run) struct RecordingOptions {
     pub(in crate::run) details: bool,
+    pub(in crate::run) is_typed: bool,
     pub(in crate::run) limit: usize,
 }
 
@@ -46,6 +47,7 @@ pub(super) fn build_cluster(scenario: &Scenario, latency: LatencyMode) -> Experi
         behaviors,
         links: links(scenario),
         may_duplicate: may_duplicate(scenario),
+        doubled_capacity: None,
         keys: keys_from_seed(scenario.seed),
         jobs: plan::workload(scenario),
         monitor_config: checks_and_metrics(scenario),
@@ -84,9 +86,9 @@ pub(crate) fn may_duplicate(scenario: &Scenario) -> bool {
 pub(in crate::run) fn enable_recording<'s>(
     engine: &mut AnyEngine<'s>,
     scenario: &Scenario,
-    (RecordingOptions { details, limit }, sink): RecordingTarget<'s>,
+    (RecordingOptions { details, is_typed, limit }, sink): RecordingTarget<'s>,
 ) {
-    let recorder = Recorder::new(details, limit);
+    let recorder = Recorder::new(details, limit).typed(is_typed);
     engine.record(match sink {
         Some(sink) => recorder.with_sink(sink),
         None => recorder.with_faults(plan::fault_names(scenario)),

@@ -13,6 +13,7 @@ use std::ops::ControlFlow;
 use std::panic::resume_unwind;
 use std::rc::Rc;
 use std::sync::Arc;
+use std::sync::atomic::AtomicUsize;
 use std::thread;
 
 use crate::registry::NodeKind;
@@ -50,7 +51,7 @@ pub(super) const RECORDED_MAX: usize = 100_000;
 pub(super) const RECORDED_FULL_MAX: usize = 2_000_000;
 /// The options that record a full trace in memory.
 pub(super) const FULL_RECORDING: RecordingOptions =
-    RecordingOptions { details: true, limit: RECORDED_FULL_MAX };
+    RecordingOptions { details: true, is_typed: false, limit: RECORDED_FULL_MAX };
 /// Counting communication steps may need a second run. That run is skipped if the first one sent more than this many
 /// messages.
 const STEPS_MESSAGES_MAX: u64 = 1_000_000;
@@ -70,6 +71,8 @@ pub(super) struct Probes<'s> {
     /// Lists the messages that the selected faults affect. Requires [`FaultSelection::Only`].
     pub(super) message_faults: bool,
     pub(super) inspector: Option<&'s mut dyn Inspector>,
+    /// Receives the position of the running checker.
+    pub(super) checker_activity: Option<Arc<AtomicUsize>>,
 }
 
 /// A probe that examines the engine between steps.
@@ -371,6 +374,9 @@ fn simulate<'s>(
 ) -> Simulation {
     if let Some(target) = probes.trace {
         enable_recording(engine, scenario, target);
+    }
+    if let Some(slot) = probes.checker_activity {
+        engine.publish_checker_activity(slot);
     }
     if !probes.recovery_times {
         engine.skip_recovery_times();

@@ -18,6 +18,8 @@ pub(crate) struct Variation {
     pub(crate) faults: FaultSelection,
     pub(crate) network: NetworkVariation,
     pub(crate) checks: CheckSelection,
+    /// The position of a capacity of the protocol that is doubled.
+    pub(crate) doubled_capacity: Option<usize>,
     /// A replacement for `stop.events`.
     pub(crate) max_events: Option<u64>,
 }
@@ -88,6 +90,7 @@ impl Variation {
     }
 
     pub(super) fn apply(&self, scenario: &Scenario, experiment: &mut Experiment) {
+        experiment.doubled_capacity = self.doubled_capacity;
         let Experiment { setup, monitor_config, .. } = experiment;
         match &self.faults {
             FaultSelection::All => (),

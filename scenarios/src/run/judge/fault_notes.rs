@@ -1,7 +1,7 @@
 //! Warnings about the faults of a run: faults that never fired, and faults outside the protocol's fault model.
 
 use crate::run::policy::Policy;
-use engine::sim::{FaultDuration, SimOutcome};
+use engine::sim::SimOutcome;
 use kernel::protocol_spec::{FaultFamily, FaultModel};
 use kernel::time::format_instant;
 
@@ -100,10 +100,10 @@ fn why_outside_model(
         "the crash-recovery model assumes that stable storage survives a crash";
     let protocol = &scenario.protocol;
     // A program does not declare its fault model.
-    if !Policy::of(scenario).has_state_machines {
+    if !Policy::of(scenario).has_state_machines && scenario.stated_fault_model.is_none() {
         return None;
     }
-    let (model, counters) = (protocol.entry.info.fault_model, &outcome.counters);
+    let (model, counters) = (scenario.fault_model(), &outcome.counters);
     let restart = |loses_storage: bool| match model {
         FaultModel::CrashStop => {
             Some("its fault model is crash-stop, in which a node never restarts")
@@ -120,19 +120,16 @@ fn why_outside_model(
         .info
         .is_synchronous
         .then_some("it assumes a synchronous system, in which no node and no message is late");
-    let (family, reason) = match &fault.kind {
-        FaultKind::Crash { .. } if fault.end == FaultDuration::Forever => {
-            (FaultFamily::Crashes, None)
-        }
+    let family = fault.kind.family(fault.end)?;
+    let reason = match &fault.kind {
+        FaultKind::Kill { .. } => return None,
         // The run ended before the restart.
-        FaultKind::Crash { .. } | FaultKind::Churn { .. } if counters.recoveries == 0 => {
-            return None;
+        _ if family == FaultFamily::Restarts && counters.recoveries == 0 => return None,
+        FaultKind::Crash { disk, .. } if family == FaultFamily::Restarts => {
+            restart(*disk == DiskAfterCrash::Lost)
         }
-        FaultKind::Crash { disk, .. } => {
-            (FaultFamily::Restarts, restart(*disk == DiskAfterCrash::Lost))
-        }
-        FaultKind::Churn { .. } => (FaultFamily::Restarts, restart(false)),
-        FaultKind::LostWrites { .. } => (FaultFamily::Disks, Some(STABLE_STORAGE)),
+        FaultKind::Churn { .. } => restart(false),
+        FaultKind::LostWrites { .. } => Some(STABLE_STORAGE),
         FaultKind::Byzantine { behavior, .. } => {
             let is_tolerated = behavior.iter().all(|behavior| match behavior {
                 BehaviorSpec::Forge { .. } => scenario.links.is_authenticated(),
@@ -142,33 +139,13 @@ fn why_outside_model(
                 FaultModel::Byzantine => "its links are not authenticated",
                 _ => "its fault model has no Byzantine nodes",
             };
-            (FaultFamily::Byzantine, (!is_tolerated).then_some(reason))
+            (!is_tolerated).then_some(reason)
         }
-        FaultKind::Pause { .. } | FaultKind::Slow { .. } | FaultKind::BrownOut { .. } => {
-            (FaultFamily::Pauses, late)
-        }
-        FaultKind::Degrade { loss, .. } if loss.is_never() => (FaultFamily::Delays, late),
-        FaultKind::Degrade { .. } => (FaultFamily::Losses, late),
-        FaultKind::Skew { .. } | FaultKind::Drift { .. } | FaultKind::Step { .. } => {
-            (FaultFamily::Clocks, None)
-        }
-        FaultKind::Omission { .. } => (FaultFamily::Losses, None),
-        FaultKind::SlowDisk { .. }
-        | FaultKind::TornWrite { .. }
-        | FaultKind::FullDisk { .. }
-        | FaultKind::FailingDisk { .. } => (FaultFamily::Disks, None),
-        FaultKind::Partition { .. }
-        | FaultKind::OneWay { .. }
-        | FaultKind::Bridge { .. }
-        | FaultKind::MajorityRing { .. }
-        | FaultKind::Isolate { .. } => (FaultFamily::Partitions, None),
-        FaultKind::Leave { .. }
-        | FaultKind::Kill { .. }
-        | FaultKind::Join { .. }
-        | FaultKind::Eavesdrop { .. }
-        | FaultKind::Chaos { .. } => {
-            return None;
-        }
+        FaultKind::Pause { .. }
+        | FaultKind::Slow { .. }
+        | FaultKind::BrownOut { .. }
+        | FaultKind::Degrade { .. } => late,
+        _ => None,
     };
     scenario.fault_assumptions().exclusion_reason(family).or(reason)
 }

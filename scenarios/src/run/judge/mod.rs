@@ -8,7 +8,7 @@ mod result;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use engine::sim::{MarkCount, StopReason};
+use engine::sim::{MarkCount, Outage, SimOutcome, StopReason};
 use engine::trace::Trace;
 use kernel::id::NodeId;
 use kernel::property::Moment;
@@ -26,7 +26,7 @@ pub use result::{AssertionResult, AssertionStatus, Doubt, Verdict};
 /// A warning that more nodes were faulty than the protocol tolerates, so that its guarantees do not apply to the run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TooManyFaulty {
-    /// The number of nodes that crashed permanently, were Byzantine or omitted messages.
+    /// The number of nodes that crashed permanently, were Byzantine, omitted messages or had not recovered yet.
     pub faulty: u32,
     /// The number of faulty nodes that the protocol tolerates, and the reason for that bound.
     pub tolerance: FaultTolerance,
@@ -47,6 +47,8 @@ pub struct Run {
     pub too_many_faulty: Option<TooManyFaulty>,
     /// The nodes that count toward the protocol's fault tolerance. Empty if the protocol declares none.
     pub(crate) faulty_nodes: BTreeSet<NodeId>,
+    /// The numbers of the crashes that exceeded the fault tolerance while another node was faulty or still recovering.
+    pub(crate) excess_crashes: Vec<u32>,
     /// The metrics of the whole run.
     pub metrics: Metrics,
     /// The metric snapshots that the assertions or options requested.
@@ -65,6 +67,8 @@ pub struct Run {
     pub trace: Option<Trace>,
     /// The panic, if the protocol panicked.
     pub panicked: Option<ProtocolPanic>,
+    /// Whether an explanation omits steps, because the run is too long.
+    pub is_explanation_abridged: bool,
     /// The first divergence between two runs, if the scenario was nondeterministic.
     pub divergence: Option<RunDivergence>,
 }
@@ -99,6 +103,8 @@ pub(super) fn judge(scenario: &Scenario, execution: Execution) -> Run {
     let tolerance = scenario.fault_assumptions().tolerance;
     let faulty_nodes = tolerance.map(|_| plan::faulty_nodes(scenario, &outcome));
     let faulty_nodes = faulty_nodes.unwrap_or_default();
+    let (most_recovering, excess_crashes) =
+        tolerance.map(|it| count_outages(it, &outcome, &faulty_nodes)).unwrap_or_default();
     Run {
         verdict: match &panicked {
             Some(it) if it.is_hosting_error => Verdict::Inconclusive,
@@ -108,7 +114,9 @@ pub(super) fn judge(scenario: &Scenario, execution: Execution) -> Run {
         assertions,
         stop_reason: outcome.stop_reason,
         faults: plan::fault_reports(scenario, &outcome.faults),
-        too_many_faulty: tolerance.and_then(|it| too_many_faulty(scenario, it, &faulty_nodes)),
+        too_many_faulty: tolerance
+            .and_then(|it| too_many_faulty(scenario, it, &faulty_nodes, most_recovering)),
+        excess_crashes,
         faulty_nodes,
         metrics: time_series.total(),
         time_series,
@@ -119,8 +127,33 @@ pub(super) fn judge(scenario: &Scenario, execution: Execution) -> Run {
         fingerprint: outcome.fingerprint,
         trace: outcome.trace,
         panicked,
+        is_explanation_abridged: false,
         divergence: None,
     }
+}
+
+/// Returns the largest number of nodes that were faulty at the same time, including those that had not recovered yet. Also
+/// returns the crashes without which that number would have stayed within the tolerance.
+fn count_outages(
+    tolerance: FaultTolerance,
+    outcome: &SimOutcome,
+    faulty: &BTreeSet<NodeId>,
+) -> (usize, Vec<u32>) {
+    let (mut most, mut excess, mut open) = (0, Vec::new(), Vec::<&Outage>::new());
+    let misbehaving = faulty.iter().filter(|it| !outcome.crashed_nodes.contains_key(it));
+    for outage in &outcome.outages {
+        open.retain(|it| it.end.is_none_or(|end| end > outage.start));
+        open.push(outage);
+        let count = |ignored: &[u32]| {
+            let nodes = open.iter().filter(|it| !ignored.contains(&it.fault)).map(|it| &it.node);
+            BTreeSet::from_iter(nodes.chain(misbehaving.clone())).len()
+        };
+        most = most.max(count(&[]));
+        if count(&excess) > tolerance.max_faulty as usize {
+            excess.push(outage.fault);
+        }
+    }
+    (most, excess)
 }
 
 /// Checks whether more nodes were faulty than the protocol tolerates. Scenarios that expect a violation are exempt.
@@ -128,9 +161,10 @@ fn too_many_faulty(
     scenario: &Scenario,
     tolerance: FaultTolerance,
     faulty: &BTreeSet<NodeId>,
+    most_concurrent: usize,
 ) -> Option<TooManyFaulty> {
     let has_essential_node_failed = faulty.iter().any(|node| !tolerance.may_fail(*node));
-    let faulty = u32::try_from(faulty.len()).unwrap_or(u32::MAX);
+    let faulty = u32::try_from(faulty.len().max(most_concurrent)).unwrap_or(u32::MAX);
     let is_exceeded = (faulty > tolerance.max_faulty || has_essential_node_failed)
         && scenario.expect_violation.is_empty();
     is_exceeded.then_some(TooManyFaulty { faulty, tolerance })

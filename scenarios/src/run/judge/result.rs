@@ -138,7 +138,7 @@ pub struct AssertionResult {
     pub doubt: Option<Doubt>,
     /// The faults that the violation needs, if they were established.
     pub causes: Option<Causes>,
-    /// The explanation of the violation: its causes, the events that led to it, and the runs without each cause.
+    /// The explanation of the violation: its causes, the steps that led to it, and the runs without each cause.
     pub explanation: Vec<ExplanationStep>,
     /// The location of the assertion in the scenario file.
     pub span: SourceSpan,

@@ -27,7 +27,7 @@ pub(super) use faults::{FaultWording, PlannedFaults, plan_faults, sampler};
 pub(super) use network::{LatencyMode, has_uniform_latency, median};
 pub use partitions::PartitionLayout;
 pub use partitions::partition_layouts;
-pub(crate) use {faults::with_sampled_nodes, identity::job_streams};
+pub(crate) use {faults::with_sampled_nodes, identity::job_streams, network::percentile};
 
 /// A fault of the scenario and the number of times it fired.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -46,6 +46,8 @@ pub struct FaultReport {
     pub number: u32,
     /// Whether the fault is a script that determines the order of events.
     pub is_schedule: bool,
+    /// Whether the fault is `network.late`.
+    pub delays_messages: bool,
     /// Whether it is acceptable for the fault never to fire.
     pub is_optional: bool,
     /// The location of the fault in the scenario file.
@@ -86,6 +88,7 @@ pub(super) fn setup(scenario: &Scenario, faults: Vec<sim::Fault>, latency: Laten
             max_memory: stop.memory,
             horizon: scenario.horizon(),
         },
+        recovery_mark: scenario.fault_assumptions().recovery_mark,
         expiries: match &scenario.timing {
             Timing::Scripted { timers } => Some(expiries(timers)),
             _ => None,

@@ -110,10 +110,15 @@ fn shortest_paths(scenario: &Scenario, network: &sim::NetworkModel) -> ShortestP
 
 /// Estimates the median of a distribution from a fixed sample.
 pub(in crate::run) fn median(sampler: &Sampler) -> SimDuration {
+    percentile(sampler, 50)
+}
+
+/// Estimates a percentile of a distribution from 101 fixed samples.
+pub(crate) fn percentile(sampler: &Sampler, percent: usize) -> SimDuration {
     let draws = DrawKey::new(0, Purpose::Delay).at(0, 0);
     let mut samples: Vec<SimDuration> = (0..101).map(|lane| sampler.sample(draws, lane)).collect();
     samples.sort();
-    samples[samples.len() / 2]
+    samples[percent]
 }
 
 fn delivery_script(entries: &[ScriptedDelivery]) -> MessageScript {
@@ -265,6 +270,7 @@ pub(super) fn fault_reports(scenario: &Scenario) -> Vec<Option<FaultReport>> {
     if !network.delayed_messages.is_empty() {
         all.push(Some(FaultReport {
             id: "network.late".to_owned(),
+            delays_messages: true,
             description: match network.first_lost_message() {
                 Some(_) => "loses or delays the listed messages",
                 None => "delays the listed messages",

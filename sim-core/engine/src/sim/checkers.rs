@@ -4,6 +4,8 @@
 
 use std::any::Any;
 use std::hash::Hasher;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 use kernel::id::NodeId;
 use kernel::invariant::{Invariant, NodeLayer};
@@ -29,6 +31,20 @@ pub(super) struct Checkers<P: Port> {
     pub(super) measures_recovery: bool,
     /// Copies of the property checkers, saved by an exploration.
     saved: Vec<Vec<Box<dyn Property<P>>>>,
+    pub(super) activity: Activity,
+}
+
+/// The slot in which a profiler sees which checker is running.
+pub(super) struct Activity(pub(super) Option<Arc<AtomicUsize>>);
+
+impl Activity {
+    /// Publishes the position of a checker, counting from 1, or 0 for none.
+    #[inline]
+    fn set(&self, position: usize) {
+        if let Some(slot) = &self.0 {
+            slot.store(position, Ordering::Relaxed);
+        }
+    }
 }
 
 struct CheckerEntry<P: Port> {
@@ -67,6 +83,7 @@ impl<P: Port> Checkers<P> {
             first_active_index: 0,
             measures_recovery: true,
             saved: Vec::new(),
+            activity: Activity(None),
         }
     }
 
@@ -119,6 +136,7 @@ impl<P: Port> Checkers<P> {
             first_active_index: self.first_active_index,
             measures_recovery: self.measures_recovery,
             saved: Vec::new(),
+            activity: Activity(None),
         }
     }
 
@@ -145,13 +163,16 @@ impl<P: Port> Checkers<P> {
     }
 
     pub(super) fn observe(&mut self, moment: Moment, observation: &Observation<'_, P>) {
-        for entry in &mut self.entries[self.first_active_index..] {
-            if let (Check::Property { property, .. }, None) = (&mut entry.check, &entry.violation)
-                && let Err(violation) = property.observe(moment, observation)
-            {
-                entry.violation = Some((moment, violation));
+        for index in self.first_active_index..self.entries.len() {
+            let entry = &mut self.entries[index];
+            if let (Check::Property { property, .. }, None) = (&mut entry.check, &entry.violation) {
+                self.activity.set(index + 1);
+                if let Err(violation) = property.observe(moment, observation) {
+                    entry.violation = Some((moment, violation));
+                }
             }
         }
+        self.activity.set(0);
     }
 
     /// Returns whether any invariant that matches `filter` has not been violated yet.
@@ -190,7 +211,8 @@ impl<P: Port> Checkers<P> {
         for layers in [&mut all_layers, &mut after] {
             layers.retain(is_checked);
         }
-        for entry in &mut self.entries {
+        for (index, entry) in self.entries.iter_mut().enumerate() {
+            self.activity.set(index + 1);
             let before = if after.is_empty() { &[][..] } else { &entry.before };
             if let (Check::Invariant { invariant, evaluations }, None) =
                 (&mut entry.check, &entry.violation)
@@ -202,6 +224,7 @@ impl<P: Port> Checkers<P> {
                 }
             }
         }
+        self.activity.set(0);
     }
 
     /// Returns the index of the first invariant for which `is_violated` returns true. Does not record the violation.
@@ -248,8 +271,10 @@ impl<P: Port> Checkers<P> {
         };
         let mut verdicts = Vec::with_capacity(self.entries.len());
         for entry in &mut self.entries {
+            self.activity.set(verdicts.len() + 1);
             verdicts.push(verdict(entry));
         }
+        self.activity.set(0);
         verdicts
     }
 }

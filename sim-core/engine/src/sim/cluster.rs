@@ -165,6 +165,12 @@ pub trait ErasedValue: Display {
     /// Returns the encoded size in bytes.
     fn size(&self) -> usize;
 
+    /// Returns the kind of a message. See [`Digest::kind`].
+    fn kind(&self) -> &'static str;
+
+    /// Returns the kind of a message's outermost frame.
+    fn frame_kind(&self) -> &'static str;
+
     /// Returns the hash of the value. See [`digest`].
     fn hash(&self) -> u64;
 
@@ -183,6 +189,14 @@ impl<T: Display + Serialize> ErasedValue for T {
 
     fn size(&self) -> usize {
         wire::size(self)
+    }
+
+    fn kind(&self) -> &'static str {
+        digest(self).kind
+    }
+
+    fn frame_kind(&self) -> &'static str {
+        kernel::canonical::frame_kind(self)
     }
 
     fn hash(&self) -> u64 {
@@ -306,6 +320,12 @@ pub trait Cluster {
 
     /// Returns a human-readable dump of a node's program and disk. An empty disk is omitted.
     fn format_state(&self, node: NodeId) -> String;
+
+    /// Returns the pretty-printed state of each layer of a node, from top to bottom.
+    fn format_layers(&self, node: NodeId) -> Vec<String>;
+
+    /// See [`AnyEngine::publish_checker_activity`](super::AnyEngine::publish_checker_activity).
+    fn publish_activity(&mut self, slot: std::sync::Arc<std::sync::atomic::AtomicUsize>);
 
     /// Returns the summary of the topmost layer that has one.
     fn state_summary(&self, node: NodeId) -> Option<StateSummary>;

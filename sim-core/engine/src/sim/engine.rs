@@ -16,6 +16,7 @@
 
 use std::rc::Rc;
 
+use super::inspection::StateCapture;
 use kernel::env::{ChoiceSource, Env};
 use kernel::id::NodeId;
 use kernel::property::Moment;
@@ -66,6 +67,8 @@ pub struct Engine<'s, C: ?Sized> {
     pub(super) step_inputs: Option<Box<StepInputs>>,
     /// Whether handlers take the slow path, because invariants are checked or an interleaving has started.
     pub(super) inspects_handlers: bool,
+    /// The inputs whose states are captured, and the states so far. See [`AnyEngine::capture_states`].
+    pub(super) state_capture: Option<Box<StateCapture>>,
     /// The last measured size of the node states and the overlay, in bytes. If the memory limit was hit during startup,
     /// the size is extrapolated to the whole cluster.
     pub(super) state_bytes: u64,
@@ -99,7 +102,12 @@ impl<'s, C> Engine<'s, C> {
             workload: Workload::new(setup.seed),
             closed_loops: ClosedLoops::default(),
             event_log: EventLog::new(base, setup.fault_count),
-            faults: Faults::new(setup.faults, setup.fault_count, net.model().gst()),
+            faults: Faults::new(
+                setup.faults,
+                setup.fault_count,
+                net.model().gst(),
+                setup.recovery_mark,
+            ),
             net,
             step: HandlerContext { env, effects: Vec::new() },
             idle_period: IdlePeriod::default(),
@@ -109,6 +117,7 @@ impl<'s, C> Engine<'s, C> {
                 .map(InterleavingState::new),
             step_inputs: None,
             inspects_handlers: false,
+            state_capture: None,
             state_bytes: 0,
             next_memory_check: FIRST_MEMORY_CHECK,
             real_time,
@@ -122,6 +131,7 @@ impl<'s> AnyEngine<'s> {
     /// Starts recording a trace. Recording does not change the execution. If a message is already in flight, the trace
     /// does not link its arrival to a send event.
     pub fn record(&mut self, recorder: Recorder<'s>) {
+        self.inspects_handlers |= recorder.records_link_events();
         self.event_log.start_recording(recorder);
     }
 }
@@ -131,6 +141,15 @@ impl AnyEngine<'_> {
     /// liveness property about twenty more times.
     pub fn skip_recovery_times(&mut self) {
         self.cluster.skip_recovery_times();
+    }
+
+    /// Makes the engine store the position of the running checker in `slot`, counting from 1, and 0 while none is running. Another
+    /// thread can sample it to profile the checkers.
+    pub fn publish_checker_activity(
+        &mut self,
+        slot: std::sync::Arc<std::sync::atomic::AtomicUsize>,
+    ) {
+        self.cluster.publish_activity(slot);
     }
 
     /// Returns the time and number of the latest event. After a panic, this is the event whose handler panicked.

@@ -3,9 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use kernel::id::NodeId;
+use kernel::summary::first_word;
 use kernel::time::{SimDuration, SimTime};
-
-use super::net::script::MessageScript;
 
 /// The times at which timers are allowed to fire, by node and timer kind. A timer fires at the first listed time that
 /// is not before its deadline. If there is no such time, the timer never fires. A tick always fires at
@@ -32,7 +31,7 @@ impl ScriptedTimers {
     ) -> Option<SimTime> {
         let next =
             |key: &str| self.0.get(&(node, key.to_owned()))?.range(deadline..).next().copied();
-        [name, MessageScript::kind(name)].into_iter().filter_map(next).min()
+        [name, first_word(name)].into_iter().filter_map(next).min()
     }
 }
 

@@ -1,6 +1,8 @@
 //! Read-only queries on a run. Metrics, node states and interim verdicts are available while the run is in progress,
 //! and the outcome when it ends. Queries do not affect the execution.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use kernel::id::NodeId;
 use kernel::property::RunEnd;
 use kernel::protocol::StateSummary;
@@ -12,7 +14,32 @@ use super::gauges::GaugeStats;
 use super::outcome::{Counters, MetricsSnapshot, PropertyVerdict, SimOutcome, StopReason};
 use crate::trace::TraceEventKind;
 
+/// The states of nodes around the handlers of selected inputs.
+#[derive(Default)]
+pub(super) struct StateCapture {
+    inputs: BTreeSet<u64>,
+    states: BTreeMap<u64, Vec<Vec<String>>>,
+}
+
 impl AnyEngine<'_> {
+    /// Captures the [layers](AnyEngine::format_layers) of a node before and after it handles one of the events `inputs`. For a
+    /// restart, the first state is the one that the crash has lost.
+    pub fn capture_states(&mut self, inputs: BTreeSet<u64>) {
+        self.state_capture.get_or_insert_default().inputs = inputs;
+        self.inspects_handlers = true;
+    }
+
+    /// Returns the states that were captured since the last call, by input, oldest first.
+    pub fn take_captured_states(&mut self) -> BTreeMap<u64, Vec<Vec<String>>> {
+        self.state_capture.as_mut().map(|it| std::mem::take(&mut it.states)).unwrap_or_default()
+    }
+
+    pub(super) fn capture_state(&mut self, node: NodeId, input: u64) {
+        if let Some(capture) = self.state_capture.as_mut().filter(|it| it.inputs.contains(&input)) {
+            capture.states.entry(input).or_default().push(self.cluster.format_layers(node));
+        }
+    }
+
     /// Enables tracking of the gauges that nodes report.
     pub fn watch_gauges(&mut self) {
         self.event_log.enable_gauges();
@@ -46,6 +73,12 @@ impl AnyEngine<'_> {
     #[must_use]
     pub fn format_state(&self, node: NodeId) -> String {
         self.cluster.format_state(node)
+    }
+
+    /// Returns the pretty-printed state of each layer of a node, from top to bottom. It omits the disk and the links.
+    #[must_use]
+    pub fn format_layers(&self, node: NodeId) -> Vec<String> {
+        self.cluster.format_layers(node)
     }
 
     /// Returns the summary of the topmost layer of a node that has one.
@@ -135,6 +168,7 @@ impl AnyEngine<'_> {
             gauges: self.read_gauges(end.at),
             last_repair: self.faults.last_repair(),
             crashed_nodes: self.processes.crashed_nodes(),
+            outages: self.faults.outages.clone(),
             blocked_client: self.closed_loops.blocked_client(end.at, |it| self.processes.is_up(it)),
             state_bytes: self.state_bytes,
             trace: self.event_log.end_recording(),

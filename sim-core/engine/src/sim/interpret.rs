@@ -45,10 +45,19 @@ impl AnyEngine<'_> {
             return self.interpret(node, input, cause);
         }
         self.cluster.begin_step(node);
+        self.capture_state(node, cause.event);
+        self.step.env.link_events =
+            self.event_log.recorder().filter(|it| it.records_link_events()).map(|_| Vec::new());
         match self.step_inputs {
             Some(_) => self.interpret_step(node, input, cause),
             None => self.interpret(node, input, cause),
         }
+        if let (Some(events), Some(recorder)) =
+            (self.step.env.link_events.take(), self.event_log.recorder())
+        {
+            recorder.record_link_events(cause.event, node, events);
+        }
+        self.capture_state(node, cause.event);
         self.check_invariants(node, cause.event);
     }
 

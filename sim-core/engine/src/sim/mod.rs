@@ -110,7 +110,7 @@ pub use net::model::{
 pub use net::script::MessageScript;
 pub use outcome::{
     Counters, FaultCount, FaultRepair, KindCounts, MarkCount, MessageCount, MetricsSnapshot,
-    PropertyVerdict, SimOutcome, StopReason,
+    Outage, PropertyVerdict, SimOutcome, StopReason,
 };
 pub use ramp::Ramp;
 pub use real_time::{BootState, InputError, InstanceConfig, Output, Packet};

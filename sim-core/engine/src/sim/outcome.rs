@@ -364,6 +364,19 @@ pub struct MetricsSnapshot {
     pub marks: BTreeMap<&'static str, MarkCount>,
 }
 
+/// The period from a crash until the node emits its [recovery mark](super::Setup::recovery_mark).
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Outage {
+    /// The crashed node.
+    pub node: NodeId,
+    /// The number of the fault.
+    pub fault: u32,
+    /// The event of the crash.
+    pub start: u64,
+    /// The event of the mark, or `None` if the node never recovered.
+    pub end: Option<u64>,
+}
+
 /// The results of a simulation run.
 #[derive(Clone, Debug)]
 pub struct SimOutcome {
@@ -391,6 +404,8 @@ pub struct SimOutcome {
     pub last_repair: Option<FaultRepair>,
     /// Nodes that crashed and did not recover, each with its crash event.
     pub crashed_nodes: BTreeMap<NodeId, Moment>,
+    /// The outages in the order of their crashes, if the setup has a recovery mark.
+    pub outages: Vec<Outage>,
     /// The longest wait of a closed-loop client, if it was long enough to distort the metrics.
     pub blocked_client: Option<super::BlockedClient>,
     /// The last measured size of all node states and the overlay, in bytes.

@@ -43,7 +43,12 @@ impl AnyEngine<'_> {
         self.event_log.reset(setup.fault_count);
         self.step.env = environment(&setup, setup.seed);
         self.step.effects.clear();
-        self.faults = Faults::new(setup.faults, setup.fault_count, self.net.model().gst());
+        self.faults = Faults::new(
+            setup.faults,
+            setup.fault_count,
+            self.net.model().gst(),
+            setup.recovery_mark,
+        );
         self.schedule_faults();
         (0..self.workload.len()).for_each(|slot| self.start_job(slot));
     }

@@ -30,6 +30,8 @@ pub struct Setup {
     pub expiries: Option<ScriptedTimers>,
     /// The steps that determine a part of the run, if any.
     pub interleaving: Option<Interleaving>,
+    /// The mark that ends a node's recovery. If it is set, the outcome lists the [outages](super::Outage).
+    pub recovery_mark: Option<&'static str>,
 }
 
 impl Setup {
@@ -49,6 +51,7 @@ impl Setup {
             limits: Limits::default(),
             expiries: None,
             interleaving: None,
+            recovery_mark: None,
         }
     }
 }

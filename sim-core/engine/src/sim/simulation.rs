@@ -71,6 +71,7 @@ impl<'p, P: Node> Sim<'p, P> {
     {
         self.engine.cluster.randomize = P::Offers::randomize;
         self.engine.cluster.correlate = P::Offers::CORRELATE;
+        self.engine.cluster.is_metric_sample = P::Offers::is_metric_sample;
     }
 
     /// Schedules a single request to `node`.

@@ -17,7 +17,7 @@ use kernel::protocol::{Effect, Emit, Event, Node, Protocol};
 use kernel::time::SimDuration;
 use kernel::wire;
 
-use super::checkers::Checkers;
+use super::checkers::{Activity, Checkers};
 use super::cluster::{
     Cluster, ErasedEffect, ErasedEvent, ErasedObservation, ErasedValue, HandlerContext,
     SavedCheckers, Transmission, ValueRef,
@@ -41,6 +41,7 @@ pub(super) struct TypedCluster<'p, P: Node> {
     jobs: Vec<JobRequest<Req<P::Offers>>>,
     pub(super) randomize: fn(&mut Req<P::Offers>, u64),
     pub(super) correlate: Option<Correlate<P::Offers>>,
+    pub(super) is_metric_sample: fn(&Ind<P::Offers>) -> bool,
     checkers: Checkers<P::Offers>,
     /// The node that is handling an event, if there are invariants over state transitions.
     stepping_node: Option<NodeId>,
@@ -103,6 +104,7 @@ impl<'p, P: Node> TypedCluster<'p, P> {
             jobs: Vec::new(),
             randomize: |_, _| (),
             correlate: None,
+            is_metric_sample: |_| false,
             checkers: Checkers::new(),
             stepping_node: None,
             saved: Vec::new(),
@@ -317,6 +319,11 @@ impl<P: Node> Cluster for TypedCluster<'_, P> {
                 ValueInfo::Message { kind: digest.kind, payload: digest.hash }
             }
             ValueRef::Timer(slot) if P::is_tick(*self.values.timers.get(slot)) => ValueInfo::Tick,
+            ValueRef::Indication(slot)
+                if (self.is_metric_sample)(self.values.indications.get(slot)) =>
+            {
+                ValueInfo::MetricSample
+            }
             _ => ValueInfo::Other,
         }
     }
@@ -520,6 +527,16 @@ impl<P: Node> Cluster for TypedCluster<'_, P> {
         format!("{program:#?}\ndisk {disk:#?}")
     }
 
+    fn format_layers(&self, node: NodeId) -> Vec<String> {
+        let mut layers = Vec::new();
+        self.processes[node.index()].collect_layers((node, true), &mut layers);
+        format_layers(&layers)
+    }
+
+    fn publish_activity(&mut self, slot: std::sync::Arc<std::sync::atomic::AtomicUsize>) {
+        self.checkers.activity = Activity(Some(slot));
+    }
+
     fn state_summary(&self, node: NodeId) -> Option<StateSummary> {
         let mut layers = Vec::new();
         self.processes[node.index()].collect_layers((node, true), &mut layers);
@@ -603,6 +620,10 @@ fn restore_disk<D: Disk>(boot_state: &BootState) -> Option<D> {
 
 fn find_invariant(all: Vec<Invariant>, name: &str) -> Option<Invariant> {
     all.into_iter().find(|it| it.info.name == name)
+}
+
+fn format_layers(layers: &[NodeLayer<'_>]) -> Vec<String> {
+    layers.iter().map(|it| format!("{:#?}", it.layer.state())).collect()
 }
 
 fn first_summary(layers: &[NodeLayer<'_>]) -> Option<StateSummary> {

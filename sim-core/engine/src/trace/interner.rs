@@ -37,6 +37,15 @@ impl Interner {
         StringId(self.slots[slot])
     }
 
+    /// Adds another entry with the same string as `id`.
+    pub(super) fn duplicate(&mut self, id: StringId) -> StringId {
+        self.strings.push(self.strings[id.0 as usize].clone());
+        StringId(
+            u32::try_from(self.strings.len() - 1)
+                .expect("a trace should have fewer than 2^32 summaries"),
+        )
+    }
+
     pub(super) fn len(&self) -> usize {
         self.strings.len()
     }
@@ -55,12 +64,12 @@ impl Interner {
     }
 
     fn grow(&mut self) {
-        let size = (2 * self.slots.len()).max(64);
+        let size = (2 * (self.strings.len() + 1)).next_power_of_two().max(64);
         self.slots.clear();
         self.slots.resize(size, EMPTY);
         for (id, text) in (0..).zip(&self.strings) {
             let slot = find_slot(&self.slots, &self.strings, text);
-            self.slots[slot] = id;
+            self.slots[slot] = self.slots[slot].min(id);
         }
     }
 }

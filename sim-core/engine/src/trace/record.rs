@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
+use kernel::env::LinkEvent;
 use kernel::id::NodeId;
 use kernel::time::{SimDuration, SimTime};
 use serde::{Deserialize, Serialize};
@@ -318,9 +319,15 @@ pub struct Trace {
     pub events: Vec<TraceEvent>,
     /// The string table of summaries, indexed by [`StringId`].
     pub strings: Vec<String>,
-    /// The facts about the summarized values, indexed by [`StringId`]. Trace files do not store them.
+    /// The facts about the summarized values, indexed by [`StringId`]. Only a [typed](super::Recorder::typed) recording has them.
     #[serde(skip)]
     pub values: Vec<ValueInfo>,
+    /// The events at the link layers, each with the ID of its step's input (0 at boot) and its node. Only a typed recording has them.
+    #[serde(skip)]
+    pub link_events: Vec<(u64, NodeId, LinkEvent)>,
+    /// The inputs of the steps whose last write had not completed when their node crashed. Only a typed recording has them.
+    #[serde(skip)]
+    pub incomplete_writes: Vec<u64>,
     /// The origin of each workload request, by event ID. Trace files do not store them.
     #[serde(skip)]
     pub requests: BTreeMap<u64, RequestOrigin>,
@@ -367,7 +374,7 @@ impl fmt::Display for FaultName {
 }
 
 /// The facts about a value that analyses need, so that they do not depend on the wording of its summary.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ValueInfo {
     /// A message.
     Message {
@@ -378,9 +385,22 @@ pub enum ValueInfo {
     },
     /// A timer that is a tick.
     Tick,
+    /// An indication that only feeds metrics.
+    MetricSample,
     /// Any other value.
     #[default]
     Other,
+}
+
+impl ValueInfo {
+    /// Returns the kind of a message, or an empty string for any other value.
+    #[must_use]
+    pub const fn message_kind(self) -> &'static str {
+        match self {
+            ValueInfo::Message { kind, .. } => kind,
+            _ => "",
+        }
+    }
 }
 
 impl Trace {
@@ -388,6 +408,12 @@ impl Trace {
     #[must_use]
     pub fn value(&self, id: StringId) -> ValueInfo {
         self.values.get(id.0 as usize).copied().unwrap_or_default()
+    }
+
+    /// Returns the kind of the message with the summary `id`, in a typed recording.
+    #[must_use]
+    pub fn message_kind(&self, id: StringId) -> &'static str {
+        self.value(id).message_kind()
     }
 
     /// Returns the string for `id`, or an empty string if there is none.

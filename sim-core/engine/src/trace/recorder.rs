@@ -4,7 +4,9 @@ use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::ops::ControlFlow;
 
-use kernel::summary::MAX_SUMMARY_CHARS;
+use kernel::env::LinkEvent;
+use kernel::id::NodeId;
+use kernel::summary::{MAX_EXPLAINED_CHARS, MAX_SUMMARY_CHARS};
 
 use super::interner::Interner;
 use super::{FaultName, RequestOrigin, StringId, Trace, TraceEvent, ValueInfo};
@@ -26,8 +28,8 @@ pub trait TraceSink: Send {
     /// sink rejected.
     fn finish(&mut self, unrecorded_events: u64);
 
-    /// Receives the facts about a value, before the first event that has its summary.
-    fn describe(&mut self, _summary: &str, _info: ValueInfo) {}
+    /// Receives the facts about the values of the next chunk, indexed by [`StringId`]. Only a typed recording has any.
+    fn describe(&mut self, _values: &[ValueInfo]) {}
 }
 
 impl Trace {
@@ -47,7 +49,12 @@ pub struct Recorder<'s> {
     /// All recorded events or, when streaming, the events not yet passed to the sink.
     events: Vec<TraceEvent>,
     strings: Interner,
+    is_typed: bool,
     values: Vec<ValueInfo>,
+    /// The IDs of the values whose summary equals that of an earlier, different value.
+    homonyms: BTreeMap<(StringId, ValueInfo), StringId>,
+    link_events: Vec<(u64, NodeId, LinkEvent)>,
+    incomplete_writes: Vec<u64>,
     requests: BTreeMap<u64, RequestOrigin>,
     faults: Vec<FaultName>,
     include_details: bool,
@@ -76,6 +83,28 @@ impl<'s> Recorder<'s> {
     #[must_use]
     pub fn new(include_details: bool, limit: usize) -> Recorder<'s> {
         Recorder { include_details, remaining: limit, ..Recorder::default() }
+    }
+
+    /// Also records the [facts](ValueInfo) about each value and the events at the link layers, and keeps longer summaries.
+    #[must_use]
+    pub const fn typed(mut self, is_typed: bool) -> Recorder<'s> {
+        self.is_typed = is_typed;
+        self
+    }
+
+    /// Returns whether the events at the link layers are recorded.
+    pub(crate) const fn records_link_events(&self) -> bool {
+        self.is_typed && self.remaining > 0 && matches!(self.destination, Destination::Memory)
+    }
+
+    /// Records the events at the link layer of `node` in the step that the event `input` started.
+    pub(crate) fn record_link_events(&mut self, input: u64, node: NodeId, events: Vec<LinkEvent>) {
+        self.link_events.extend(events.into_iter().map(|it| (input, node, it)));
+    }
+
+    /// Records that a crash interrupted the last write of the step that the event `input` started.
+    pub(crate) fn record_incomplete_write(&mut self, input: u64) {
+        self.incomplete_writes.extend(self.is_typed.then_some(input));
     }
 
     /// Sets the fault descriptions, by fault index.
@@ -124,22 +153,29 @@ impl<'s> Recorder<'s> {
         self.intern_truncated(value, MAX_SUMMARY_CHARS)
     }
 
-    /// Like [`Recorder::intern_summary`], and also stores the result of `describe` if the summary is new.
+    /// Like [`Recorder::intern_summary`]. A typed recording also stores the result of `describe`.
     pub fn intern_value(
         &mut self,
         value: &(impl Display + ?Sized),
         describe: &dyn Fn() -> ValueInfo,
     ) -> StringId {
-        let id = self.intern_summary(value);
-        let index = id.0 as usize;
-        if self.remaining > 0 && index >= self.values.len() {
-            self.values.resize(index, ValueInfo::Other);
-            self.values.push(describe());
-            if let Destination::TraceSink(sink) = &mut self.destination {
-                sink.describe(&self.strings.as_slice()[index], self.values[index]);
-            }
+        if !self.is_typed || self.remaining == 0 {
+            return self.intern_summary(value);
         }
-        id
+        let known = self.strings.len();
+        let (text, info) = (self.intern_truncated(value, MAX_EXPLAINED_CHARS), describe());
+        let is_new = self.strings.len() != known;
+        self.values.resize(self.strings.len(), ValueInfo::Other);
+        if is_new {
+            self.values[text.0 as usize] = info;
+        } else if self.values[text.0 as usize] != info {
+            // Different values can have the same summary, such as a message and a timer with one name.
+            return *self.homonyms.entry((text, info)).or_insert_with(|| {
+                self.values.push(info);
+                self.strings.duplicate(text)
+            });
+        }
+        text
     }
 
     /// Like [`Recorder::intern_summary`], but truncates to `max_chars` characters.
@@ -156,6 +192,7 @@ impl<'s> Recorder<'s> {
             self.flush();
             self.strings.clear();
             self.values.clear();
+            self.homonyms.clear();
         }
         self.strings.intern(value, max_chars)
     }
@@ -169,6 +206,8 @@ impl<'s> Recorder<'s> {
                 events: self.events,
                 strings: self.strings.into_inner(),
                 values: self.values,
+                link_events: self.link_events,
+                incomplete_writes: self.incomplete_writes,
                 requests: self.requests,
                 faults: self.faults,
                 roles: Vec::new(),
@@ -186,6 +225,7 @@ impl<'s> Recorder<'s> {
         let Destination::TraceSink(sink) = &mut self.destination else {
             return;
         };
+        sink.describe(&self.values);
         if !self.events.is_empty()
             && sink.write_chunk(&self.events, self.strings.as_slice()).is_break()
         {
@@ -200,7 +240,6 @@ impl<'s> Recorder<'s> {
 mod tests {
     use super::*;
     use crate::trace::TraceEventKind;
-    use kernel::id::NodeId;
     use kernel::time::{SimDuration, SimTime};
 
     /// A sink that collects mark names and accepts a limited number of chunks.
@@ -263,6 +302,20 @@ mod tests {
         assert!(recorder.finish().is_none());
         let rejected = 9 * EVENTS_PER_CHUNK as u64;
         assert_eq!((sink.marks.len(), sink.unrecorded_events), (EVENTS_PER_CHUNK, Some(rejected)));
+    }
+
+    #[test]
+    fn values_with_equal_summaries_keep_their_own_facts() {
+        let mut recorder = Recorder::new(true, usize::MAX).typed(true);
+        let info = |payload| ValueInfo::Message { kind: "Ping", payload };
+        let values = (0..600).map(|it| (it % 7, info(it % 200)));
+        let ids = Vec::from_iter(
+            values.clone().map(|(text, info)| recorder.intern_value(&text, &|| info)),
+        );
+        let trace = recorder.finish().expect("a recorder without a sink should return its trace");
+        for ((text, info), id) in values.zip(ids) {
+            assert_eq!((trace.string(id), trace.value(id)), (text.to_string().as_str(), info));
+        }
     }
 
     /// Unrecorded events do not add strings to the table.

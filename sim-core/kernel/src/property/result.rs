@@ -39,15 +39,12 @@ impl CheckResult {
 pub struct Violation {
     /// The way in which the property was violated. A search groups failures by property and kind, never by message.
     pub kind: ViolationKind,
-    /// The ID of the affected message or operation, as traces show it. Explanations include the events that show it.
+    /// The ID of the affected message or operation, as traces show it. A rerun has the same failure only if this is equal.
     pub subject: Option<String>,
     /// The event that violated the property, or that created the obligation that was not met.
     pub since: Moment,
     /// An earlier event that conflicts with this one, such as the first of two executions of the same call.
     pub conflicts_with: Option<Moment>,
-    /// The event that introduced the affected item, such as the publication of a record. Explanations use this event
-    /// when the causal chain of the violation does not include it, for example because records are batched.
-    pub origin: Option<Moment>,
     /// A short description, such as `node 1 delivered {"hello"}`.
     pub message: String,
     /// The nodes that violated the property or were affected by the violation.
@@ -66,7 +63,7 @@ impl Violation {
             subject,
             since,
             conflicts_with: None,
-            origin: None,
+
             message,
             nodes: nodes.to_vec(),
             is_late: false,

@@ -8,10 +8,24 @@ use crate::id::NodeId;
 pub struct FaultAssumptions {
     /// The maximum number of faulty nodes, or `None` if the guarantees do not depend on such a bound.
     pub tolerance: Option<FaultTolerance>,
+    /// The mark that ends the recovery of a restarted node, if the node counts as faulty until then.
+    pub recovery_mark: Option<&'static str>,
     exclusions: Vec<(FaultFamily, &'static str)>,
 }
 
 impl FaultAssumptions {
+    /// Counts a crashed node as faulty until it has restarted and emitted `mark`. Use it if a node recovers its state from
+    /// its peers, as in Viewstamped Replication (Liskov and Cowling 2012, section 4.3). It needs a [`FaultTolerance`].
+    #[must_use]
+    pub fn faulty_until(self, mark: &'static str) -> FaultAssumptions {
+        FaultAssumptions { recovery_mark: Some(mark), ..self }
+    }
+
+    /// Removes the exclusion of a family.
+    pub fn include(&mut self, family: FaultFamily) {
+        self.exclusions.retain(|(it, _)| *it != family);
+    }
+
     /// Excludes a family of faults. `check --chaos` then injects it only if the user names it, and a run that has
     /// such a fault reports `reason`.
     #[must_use]
@@ -41,7 +55,7 @@ impl FaultAssumptions {
 
 impl From<Option<FaultTolerance>> for FaultAssumptions {
     fn from(tolerance: Option<FaultTolerance>) -> FaultAssumptions {
-        FaultAssumptions { tolerance, exclusions: Vec::new() }
+        FaultAssumptions { tolerance, ..FaultAssumptions::default() }
     }
 }
 
@@ -123,7 +137,7 @@ impl FaultTolerance {
 pub enum FaultFamily {
     /// Processes crash, either at a given time or partway through handling an event.
     Crashes,
-    /// Processes crash and restart. Applies only to protocols that persist state.
+    /// Processes crash and restart. Applies only to the crash-recovery model.
     Restarts,
     /// The network is partitioned temporarily.
     Partitions,

@@ -18,8 +18,8 @@ pub struct ProtocolInfo {
     pub source: &'static str,
     /// The layers of the protocol stack, from top to bottom.
     pub layers: &'static [&'static str],
-    /// The node failures that the protocol tolerates. A run reports a fault outside this model. With
-    /// [`FaultModel::CrashRecovery`], `check --chaos` restarts nodes even if they persist nothing.
+    /// The node failures that the protocol tolerates. `check --chaos` injects them, and a run reports a fault
+    /// outside this model. A protocol that leaves the default but has a `Disk` type claims the crash-recovery model.
     pub fault_model: FaultModel,
     /// Pairs of a fault that a scenario must not inject and the suggested alternative. The default lists `Kill`, which a
     /// protocol has to [implement](crate::env::Kills).

@@ -16,6 +16,8 @@ pub struct Instrumentation {
     pub labels: Option<Box<dyn MetricLabels>>,
     /// The paths of the settings that inject faults. Explanations name them as possible causes.
     pub fault_settings: Vec<String>,
+    /// Whether the links are the protocol under test. Explanations then show their frames.
+    pub tests_links: bool,
     /// Whether the protocol uses TLS. Only the handshake is modeled.
     pub has_tls: bool,
 }

@@ -68,6 +68,12 @@ pub trait ProtocolSpec: Settings + Clone + Debug + Send + Sync + 'static {
         None
     }
 
+    /// Returns a copy of these settings for each capacity that can be doubled, with a description such as `db: cores from 2 to 4`.
+    /// The explanation of a violated metric bound reports those that meet it. The number of nodes must not change.
+    fn doubled_capacities(&self) -> Vec<(String, Self)> {
+        Vec::new()
+    }
+
     /// Adapts the settings to links that can deliver a message more than once.
     fn expect_duplicates(&mut self) {}
 

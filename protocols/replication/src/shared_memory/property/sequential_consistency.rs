@@ -105,15 +105,11 @@ impl Property<SharedMemory> for SequentialConsistency {
             "{} read {value} from address {address}, and no interleaving explains this and the earlier reads",
             node.named()
         );
-        let last_of_others = |is_match: &dyn Fn(&Operation) -> bool| {
-            let mut earlier = self.completions[..index].iter();
-            earlier
-                .rfind(|(other, it, _)| *other != node && is_match(it))
-                .map(|(.., moment)| moment.0)
-        };
+        let mut earlier = self.completions[..index].iter();
+        let other_read = earlier.rfind(|(other, it, _)| *other != node && !it.is_write);
         CheckResult::Violated(Violation {
-            conflicts_with: last_of_others(&|it| !it.is_write),
-            origin: last_of_others(&|it| it.is_write && it.address == address),
+            conflicts_with: other_read.map(|(.., moment)| moment.0),
+
             ..Violation::new(moment.0, &[node], message).with_kind("illegal_read")
         })
     }

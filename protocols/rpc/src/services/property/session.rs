@@ -2,7 +2,7 @@
 //!
 //! Source: Terry et al. 1994, "Session guarantees for weakly consistent replicated data", §3.1 and §3.2.
 
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::vec::Vec;
 
@@ -40,7 +40,7 @@ pub(super) struct Session {
     pending: BTreeMap<IdempotencyKey, (u64, LowerBounds)>,
     order: WriteOrder,
     /// The last time that a cache stored each version, by key.
-    cached: BTreeMap<(u64, Version), Ignored<Moment>>,
+    cached: BTreeSet<(u64, Version)>,
     checked: u64,
 }
 
@@ -52,7 +52,7 @@ impl Session {
             bounds: BTreeMap::new(),
             pending: BTreeMap::new(),
             order: WriteOrder::default(),
-            cached: BTreeMap::new(),
+            cached: BTreeSet::new(),
             checked: 0,
         }
     }
@@ -86,15 +86,14 @@ impl Session {
                 let message = format!(
                     "{node} read {read} for key {key} in {call}, although it had already {verb} {bound}"
                 );
-                let (written, cached) =
-                    (self.order.written_at(key, bound), self.cached.get(&(key, read)));
-                let description = match cached {
-                    Some(_) => Description::about(format_args!("row {key}"), message),
-                    None => Description::about(call, message),
+                let written = self.order.written_at(key, bound);
+                let description = match self.cached.contains(&(key, read)) {
+                    true => Description::about(format_args!("row {key}"), message),
+                    false => Description::about(call, message),
                 };
                 return Err(Violation {
                     conflicts_with: since.or(written),
-                    origin: cached.map(|it| it.0).or(written),
+
                     ..Violation::new(moment, &[call.client], description)
                 });
             }
@@ -126,8 +125,7 @@ impl Property<ServiceGraph> for Session {
             Observation::Indicated(_, Indication::Cache(event))
                 if event.access == CacheAccess::Store =>
             {
-                self.cached
-                    .extend(event.versions.iter().map(|it| ((event.key, *it), Ignored(moment))));
+                self.cached.extend(event.versions.iter().map(|it| (event.key, *it)));
             }
             Observation::Crashed(node) => {
                 self.bounds.retain(|(client, _), _| *client != node);

@@ -3,15 +3,23 @@
 use std::collections::BTreeSet;
 
 use super::Explainer;
-use crate::run::execute::{Cause, Causes, Minimality, NetworkVariation, Occurrence, Variation};
+use crate::run::diagnose::trial;
+use crate::run::execute::{
+    Cause, Causes, Minimality, NetworkVariation, Occurrence, Probes, Variation,
+};
+use crate::run::judge::AssertionStatus;
 use crate::run::plan;
 use crate::run::policy::Policy;
+use crate::run::step::ExplanationStep;
 
 /// Maximum number of causes whose absence is described.
 const COUNTERFACTUALS_MAX: usize = 3;
 
-/// A change that may prevent the failure, after the phrase that introduces it and the ID of the fault that it removes entirely.
-type Counterfactual = (String, Option<String>, Variation);
+/// Maximum number of capacities that are doubled.
+const CAPACITIES_MAX: usize = 32;
+
+/// A change that may prevent the failure, after the phrase that introduces it.
+type Counterfactual = (String, Variation);
 
 impl Explainer<'_> {
     /// Returns the removal of each cause. Without causes, returns the removal of bandwidth limits and of the variation in latency.
@@ -19,9 +27,9 @@ impl Explainer<'_> {
         let scenario = self.scenario;
         let is_scripted =
             scenario.network.delivery_script.is_some() || scenario.interleaving.is_some();
-        let is_metric = self.target.result(self.original).is_some_and(|it| it.violation.is_none());
+
         if causes.list.is_empty()
-            && !is_metric
+            && !self.is_metric()
             && !is_scripted
             && Policy::of(scenario).shows_messages
             && !plan::has_uniform_latency(scenario)
@@ -31,12 +39,10 @@ impl Explainer<'_> {
             return vec![
                 (
                     "if no message has to wait for bandwidth".to_owned(),
-                    None,
                     with(NetworkVariation::UnlimitedBandwidth),
                 ),
                 (
                     format!("if every message takes {}", latency.rounded()),
-                    None,
                     with(NetworkVariation::FixedLatency(latency)),
                 ),
             ];
@@ -65,10 +71,36 @@ impl Explainer<'_> {
             };
             Some((
                 format!("without {part}{}{others}", self.fault(cause.fault)?.id),
-                part.is_empty().then_some(self.fault(cause.fault)?.id.clone()),
                 self.target.with_only(self.original, &rest),
             ))
         };
         tested.take(COUNTERFACTUALS_MAX).filter_map(removal).collect()
+    }
+
+    /// Reruns a violated metric bound with each capacity doubled and with all faults, and reports the runs that meet the bound.
+    pub(super) fn try_doubled_capacities(&self) -> Vec<ExplanationStep> {
+        let capacities =
+            if self.is_metric() { self.scenario.protocol.spec.capacities() } else { Vec::new() };
+        let tried = capacities.len().min(CAPACITIES_MAX);
+        let meets_bound = |(index, capacity): (usize, &String)| {
+            let variation =
+                Variation { doubled_capacity: Some(index), ..self.target.variation(self.original) };
+            let run = trial(self.scenario, &variation, Probes::default());
+            let result =
+                self.target.result(&run).filter(|it| it.status == AssertionStatus::Held)?;
+            Some(format!("doubling {capacity} meets the bound ({})", result.detail))
+        };
+        let mut lines =
+            Vec::from_iter(capacities[..tried].iter().enumerate().filter_map(meets_bound));
+        if lines.is_empty() && tried > 0 {
+            lines.push(format!("doubling a single capacity does not meet the bound ({tried} tried, but not more replicas)"));
+        }
+        if tried < capacities.len() {
+            lines.push(format!(
+                "only the first {tried} of {} capacities were doubled",
+                capacities.len()
+            ));
+        }
+        lines.into_iter().map(ExplanationStep::note).collect()
     }
 }

@@ -1,36 +1,38 @@
 //! Explains a failure without knowing the protocol. An explanation has three parts:
 //!
 //! 1. A minimal set of causes, which [`super::causes`] establishes by experiment.
-//! 2. The events that lead to the violation in the run with only those causes (`selection.rs`).
-//! 3. The first relevant difference in the run without each cause (`comparison.rs`).
+//! 2. The steps of the run with only those causes, one row each (`rows.rs`).
+//! 3. The result of the run without each cause, and its first step that the failing run lacks.
 
-mod comparison;
 mod counterfactuals;
 mod describe;
 mod port;
-mod selection;
+mod rows;
+mod state;
+mod steps;
 
 use std::collections::BTreeSet;
 
-use crate::run::policy::Policy;
-use engine::trace::causes::causal_chain;
 use engine::trace::{Trace, TraceEvent, TraceEventKind as Kind};
 use kernel::id::NodeId;
 use kernel::summary::{node_list, pluralize};
-use kernel::time::format_instant;
+use kernel::time::{SimTime, format_instant};
 
 use super::causes::{self, Target};
 use super::trials::{Trials, trial};
 use crate::format::{AssertionClass, FaultKind, Scenario, Timing};
+use crate::marks;
 use crate::run::execute::cluster::RecordingOptions;
 use crate::run::execute::{
-    Causes, Minimality, Occurrence, Probes, RECORDED_FULL_MAX, RECORDED_MAX, Variation,
+    Causes, Minimality, NetworkVariation, Occurrence, Probes, RECORDED_FULL_MAX, RECORDED_MAX,
+    Variation,
 };
-use crate::run::judge::{AssertionStatus, Run, RunDivergence, Verdict};
+use crate::run::judge::{AssertionResult, AssertionStatus, Run, RunDivergence, Verdict};
 use crate::run::plan::{self, FaultReport};
+use crate::run::policy::Policy;
 use crate::run::step::ExplanationStep;
-use comparison::{Comparison, content};
-use selection::{Focus, Selection, ends, is_implied};
+use rows::{Focus, Rows, first_difference};
+use steps::Steps;
 
 /// Estimated memory per recorded event in bytes: the event and its text in two runs, and their comparison.
 const BYTES_PER_EVENT: u64 = 500;
@@ -45,21 +47,20 @@ pub(in crate::run) fn explain(scenario: &Scenario, run: &mut Run, can_repeat: bo
         .collect();
     let mut trials = Trials::new(scenario);
     for target in targets {
-        let explainer = Explainer { scenario, original: run, target };
+        let mut explainer = Explainer { scenario, original: run, target, is_abridged: false };
         let causes = can_repeat.then(|| causes::find(&mut trials, run, target));
         let steps = match &causes {
             Some(causes) => explainer.explain_with(causes),
             None => Ok(explainer.explain_from_own_trace()),
         };
-        let mut steps = match steps {
+        run.is_explanation_abridged |= explainer.is_abridged;
+        let steps = match steps {
             Ok(steps) => steps,
             Err(divergence) => {
                 (run.verdict, run.divergence) = (Verdict::Nondeterministic, Some(divergence));
                 return;
             }
         };
-        steps.dedup_by(|a, b| a.at == b.at && a.text == b.text && a.cause == b.cause);
-
         if let Target::Assertion(index) = target {
             (run.assertions[index].explanation, run.assertions[index].causes) = (steps, causes);
         } else if let Some(panicked) = &mut run.panicked {
@@ -95,133 +96,179 @@ struct Explainer<'a> {
     scenario: &'a Scenario,
     original: &'a Run,
     target: Target,
+    /// Whether the explanation omits steps.
+    is_abridged: bool,
 }
 
-impl Explainer<'_> {
-    fn explain_from_own_trace(&self) -> Vec<ExplanationStep> {
-        let mut steps = vec![ExplanationStep::note(
+impl<'a> Explainer<'a> {
+    fn explain_from_own_trace(&mut self) -> Vec<ExplanationStep> {
+        let original = self.original;
+        let mut lines = vec![ExplanationStep::note(
             "cause: not established, because this run cannot be repeated",
         )];
-        if let Some(trace) = self.original.trace.as_ref().filter(|it| it.unrecorded_events == 0) {
-            let focus = Focus::new(self.original, self.target);
-            steps.extend(self.describe_events(trace, Selection::new(self.scenario, trace, &focus)));
+        if let Some(trace) = original.trace.as_ref().filter(|it| it.unrecorded_events == 0) {
+            lines.extend(self.rows(original, &self.steps(original, trace), None));
         }
-        steps.extend(
-            self.target.result(self.original).into_iter().flat_map(|it| it.explanation.clone()),
-        );
-        steps
+        self.is_abridged = false;
+        lines
+            .extend(self.target.result(original).into_iter().flat_map(|it| it.explanation.clone()));
+        lines
     }
 
     /// Fails if a repetition of the original run has different events.
-    fn explain_with(&self, causes: &Causes) -> Result<Vec<ExplanationStep>, RunDivergence> {
+    fn explain_with(&mut self, causes: &Causes) -> Result<Vec<ExplanationStep>, RunDivergence> {
         let (scenario, target) = (self.scenario, self.target);
-        let mut reduced = self.record(&target.with_only(self.original, &causes.list));
+        let variation = target.with_only(self.original, &causes.list);
+        let mut reduced = self.record(&variation);
         let trace = reduced.trace.take().unwrap_or_default();
-        let mut focus = Focus::new(&reduced, target);
-        let is_recorded =
-            focus.event == 0 || trace.unrecorded_events == 0 || trace.get(focus.end).is_some();
-        let by_port = self.explain_by_port(&reduced, causes);
-        if !is_recorded || !by_port.is_empty() {
-            focus.event = 0;
+        let (steps, end) = (self.steps(&reduced, &trace), self.last_event(&reduced));
+        let mut lines = self.describe_causes(causes);
+        let mut rows = self.explain_by_port(&reduced, causes);
+        if rows.is_empty()
+            && trace.unrecorded_events > 0
+            && end.is_some_and(|it| trace.get(it).is_none())
+        {
+            self.is_abridged = true;
+            rows.push(ExplanationStep::note(format!(
+                "the steps are omitted: only {} of {} events fit in memory (`check --shrink` minimizes the run)",
+                trace.events.len(), reduced.metrics.events)));
+        } else if rows.is_empty() {
+            rows = self.rows(&reduced, &steps, Some(&variation));
         }
-        let mut selection = Selection::new(scenario, &trace, &focus);
-        let mut alternatives = Vec::new();
-        let mut steps = self.describe_causes(causes);
-        for fault in focus.indirect_faults(&trace).into_iter().filter_map(|it| self.fault(it)) {
-            steps.extend(focus.subject.map(|id| {
-                ExplanationStep::note(format!(
-                    "{} affects no message that names {id}, so it may matter only for the timing",
-                    fault.id
-                ))
-            }));
-        }
-        for (phrase, removed, variation) in self.counterfactuals(causes) {
-            let other = self.record(&variation);
-            if target.recurs(&reduced, &other) {
-                continue;
-            }
-            // Such a cause only determines which operation is affected, so the runs' difference does not explain the failure.
-            if target.kind(&other).is_some() && target.kind(&other) == target.kind(&reduced) {
-                // A fault that drops a message of the affected operation remains a cause, even if others fail without it.
-                let is_direct = trace.events.iter().any(|event| {
-                    let fault = event.kind.fields().fault.and_then(|it| self.fault(it));
-                    fault.is_some_and(|it| Some(&it.id) == removed.as_ref())
-                        && event.kind.fields().reason.is_some()
-                        && focus.is_mentioned(&trace, event)
-                });
-                if let Some(index) = steps
-                    .iter()
-                    .position(|it| removed.is_some() && it.cause == removed)
-                    .filter(|_| !is_direct)
-                {
-                    let mut step = steps.remove(index);
-                    step.text.insert_str(0, "incidental ");
-                    steps.push(step);
-                }
-                steps.push(ExplanationStep::note(format!(
-                    "but the same kind of violation also occurs {phrase}: {}",
-                    self.symptom(&other)
-                )));
-            } else {
-                alternatives
-                    .push(ExplanationStep::note(format!("{phrase}, {}", self.outcome(&other))));
-                if !Policy::of(scenario).shows_messages {
-                    continue;
-                }
-                let other = other.trace.unwrap_or_default();
-                // Different latencies change every event, so no single difference is the relevant one.
-                if causes.list.is_empty() {
-                    selection.add_differences(&Comparison::new(&trace, &other), 0);
-                } else {
-                    alternatives.extend(self.describe_difference(
-                        &trace,
-                        &other,
-                        &focus,
-                        &mut selection,
-                    ));
-                }
-            }
-        }
-        let mut events = self.describe_events(&trace, selection);
-        events.extend(by_port);
+        rows.extend(self.describe_warnings(&reduced));
+        rows.extend(self.summarize(&reduced, &trace).map(ExplanationStep::note));
+        rows.extend(target.result(&reduced).into_iter().flat_map(|it| it.explanation.clone()));
         if reduced.fingerprint != self.original.fingerprint {
-            let original = self.repeat_original()?;
-            steps.extend(self.describe_triggered_faults(&original, causes));
-            link_to_original(&original, &trace, &mut events);
+            link_to_original(&self.repeat_original()?, &trace, &mut rows);
             let faults =
                 if causes.list.is_empty() { "without faults" } else { "with only these causes" };
-            let mut note = format!("these steps are from a rerun {faults}");
+            let mut note = format!("the rest describes a rerun {faults}");
             if self.symptom(&reduced) != self.symptom(self.original) {
                 note += &format!(", in which {}", self.symptom(&reduced));
             }
-            steps.push(ExplanationStep::note(note));
+            lines.extend((!rows.is_empty()).then(|| ExplanationStep::note(note)));
         }
-        steps.extend(events);
-        if !is_recorded {
-            steps.push(ExplanationStep::note(format!(
-                "the steps are incomplete: only {} of {} events fit in memory (use `stormglass check --shrink` to minimize the run)",
-                trace.events.len(), reduced.metrics.events)));
+        lines.extend(rows);
+        let all_steps = steps.with_same_view(&trace);
+        for (phrase, variation) in self.counterfactuals(causes) {
+            lines.extend(self.compare(&reduced, &all_steps, &phrase, &variation));
         }
-        steps.extend(self.summarize(&reduced, &trace, &focus).map(ExplanationStep::note));
-        steps.extend(target.result(&reduced).into_iter().flat_map(|it| it.explanation.clone()));
-        steps.extend(alternatives);
+        lines.extend(self.try_doubled_capacities());
         if !Policy::of(scenario).shows_messages {
-            steps.push(ExplanationStep::note(
+            lines.push(ExplanationStep::note(
                 "`stormglass trace --kinds log` prints the nodes' logs",
             ));
         }
-        Ok(steps)
+        Ok(lines)
+    }
+
+    /// Describes the run of a variation that may not have the failure of the `reduced` run, whose steps are `failing`.
+    fn compare(
+        &self,
+        reduced: &Run,
+        failing: &Steps<'_>,
+        phrase: &str,
+        variation: &Variation,
+    ) -> Vec<ExplanationStep> {
+        let (target, mut other) = (self.target, self.record(variation));
+        if target.recurs(reduced, &other) {
+            return Vec::new();
+        }
+        // Such a cause only determines which operation is affected.
+        if target.kind(&other).is_some() && target.kind(&other) == target.kind(reduced) {
+            let symptom = self.symptom(&other);
+            return vec![ExplanationStep::note(format!(
+                "the same kind of violation also occurs {phrase}: {symptom}"
+            ))];
+        }
+        let trace = other.trace.take().unwrap_or_default();
+        let violation = target
+            .result(reduced)
+            .map_or(reduced.panicked.as_ref().map(|it| it.at), AssertionResult::violating_event);
+        let end = violation.map_or(SimTime::from_nanos(u64::MAX), |it| it.at);
+        // A metric aggregates many operations, and other latencies change every step.
+        let is_comparable = !self.is_metric()
+            && variation.network == NetworkVariation::Configured
+            && Policy::of(self.scenario).shows_messages;
+        let difference = is_comparable
+            .then(|| first_difference(failing, &failing.with_same_view(&trace), end))
+            .flatten();
+        let suffix =
+            if difference.is_some() { "; its first step that the failing run lacks:" } else { "" };
+        let outcome = ExplanationStep::note(format!("{phrase}, {}{suffix}", self.outcome(&other)));
+        [outcome].into_iter().chain(difference).collect()
+    }
+
+    fn is_metric(&self) -> bool {
+        self.target.result(self.original).is_some_and(|it| it.violation.is_none())
+    }
+
+    /// Returns the part of a run that its steps lead to, unless its failure has no particular event.
+    fn focus<'r>(&self, run: &'r Run) -> Option<Focus<'r>> {
+        let Some(result) = self.target.result(run) else {
+            return Some(Focus::Violation { event: run.metrics.events, conflict: None });
+        };
+        Some(match &result.violation {
+            Some(it) if result.violating_event().is_some() => Focus::Violation {
+                event: it.since.event,
+                conflict: it.conflicts_with.map(|it| it.event),
+            },
+            Some(it) => Focus::Obligation { event: it.since.event, nodes: &it.nodes },
+            None => result.slowest.map(|(start, end)| Focus::Sample { start, end })?,
+        })
+    }
+
+    /// Returns the last event that the steps must include.
+    fn last_event(&self, run: &Run) -> Option<u64> {
+        self.focus(run).map(|focus| match focus {
+            Focus::Violation { event, .. } | Focus::Obligation { event, .. } => event,
+            Focus::Sample { end, .. } => end.event,
+        })
+    }
+
+    fn steps<'t>(&self, run: &Run, trace: &'t Trace) -> Steps<'t>
+    where
+        'a: 't,
+    {
+        let violation = self.target.result(run).and_then(|it| it.violation.as_ref());
+        let end = match self.focus(run) {
+            Some(Focus::Obligation { .. }) => u64::MAX,
+            _ => self.last_event(run).unwrap_or_default(),
+        };
+        // Retransmissions explain why something took too long.
+        Steps::new(
+            self.scenario,
+            trace,
+            end,
+            self.is_metric() || violation.is_some_and(|it| it.is_late),
+        )
+    }
+
+    fn rows(
+        &mut self,
+        run: &Run,
+        steps: &Steps<'_>,
+        variation: Option<&Variation>,
+    ) -> Vec<ExplanationStep> {
+        let Some(focus) = self.focus(run) else { return Vec::new() };
+        let (rows, is_abridged) =
+            Rows { steps, focus, faults: &self.original.faults, variation }.format();
+        self.is_abridged |= is_abridged;
+        rows
     }
 
     /// Reruns the scenario, and records as many events as fit under its memory limit.
     fn record(&self, variation: &Variation) -> Run {
         let free =
             self.scenario.stop.memory.saturating_sub(self.original.state_bytes) / BYTES_PER_EVENT;
-        let focus = Focus::new(self.original, self.target);
-        let needed = if focus.event == 0 { 0 } else { focus.end.saturating_mul(2) };
+        let needed = match self.focus(self.original) {
+            Some(Focus::Obligation { .. }) => u64::MAX,
+            _ => self.last_event(self.original).unwrap_or_default().saturating_mul(2),
+        };
         let limit = free.min(needed.clamp(RECORDED_MAX as u64, RECORDED_FULL_MAX as u64));
         let options = RecordingOptions {
             details: true,
+            is_typed: true,
             limit: usize::try_from(limit).unwrap_or(RECORDED_MAX),
         };
         trial(self.scenario, variation, Probes::recording(options))
@@ -235,31 +282,6 @@ impl Explainer<'_> {
             return Err(RunDivergence { lines: [None, None], fingerprints });
         }
         Ok(repeated.trace.unwrap_or_default())
-    }
-
-    /// Describes the unneeded faults that the affected operation triggered. They may have preempted the mechanism that a
-    /// rerun shows, as when a message crashes every consumer that would otherwise retry it forever.
-    fn describe_triggered_faults(&self, original: &Trace, causes: &Causes) -> Vec<ExplanationStep> {
-        let focus = Focus::new(self.original, self.target);
-        let triggered = original.events.iter().filter(|event| {
-            let (Kind::Crash(fault) | Kind::Fault(fault)) = event.kind else {
-                return false;
-            };
-            event.id <= focus.end
-                && causes.list.iter().all(|it| it.fault != fault)
-                && causal_chain(original, event.id)
-                    .iter()
-                    .any(|it| focus.is_mentioned(original, it))
-        });
-        let step = |event: &TraceEvent| {
-            self.describe_event(original, event, "")
-                .caused_by(event.kind.fields().fault.and_then(|it| self.fault(it)))
-        };
-        let mut steps: Vec<_> = ends(triggered, 2, 2).into_iter().map(step).collect();
-        if !steps.is_empty() {
-            steps.insert(0, ExplanationStep::note("but this run may fail in another way, because the affected operation triggered these faults:"));
-        }
-        steps
     }
 
     fn fault(&self, number: u32) -> Option<&FaultReport> {
@@ -313,9 +335,14 @@ impl Explainer<'_> {
                 "drift changes only the timing: unless the protocol relies on accurate clocks, it merely exposes a bug",
             ));
         }
-        let mut kept = self.scenario.protocol.instrumentation.fault_settings.clone();
         if matches!(self.scenario.timing, Timing::Scripted { .. }) {
-            kept.push("timing".to_owned());
+            steps.push(ExplanationStep::note(
+                "cause: a scripted schedule: only the timers in `timing` fire",
+            ));
+        }
+        let mut kept = self.scenario.protocol.instrumentation.fault_settings.clone();
+        if matches!(self.scenario.timing, Timing::PartiallySynchronous { .. }) {
+            kept.push("network.latency".to_owned());
         }
         steps.extend(kept.iter().map(|path| {
             ExplanationStep::note(format!("possible cause: `{path}`, which no rerun removes"))
@@ -362,85 +389,6 @@ impl Explainer<'_> {
         }
     }
 
-    /// Returns a nested step, which is not linked to an event of the original run.
-    fn describe_event(&self, trace: &Trace, event: &TraceEvent, suffix: &str) -> ExplanationStep {
-        ExplanationStep {
-            at: Some(event.at),
-            is_nested: true,
-            ..ExplanationStep::note(describe::event(self.scenario, trace, event) + suffix)
-        }
-    }
-
-    fn describe_events(&self, trace: &Trace, mut selection: Selection<'_>) -> Vec<ExplanationStep> {
-        if Policy::of(self.scenario).shows_messages {
-            selection.add_history();
-        }
-        let step = |(id, count): (u64, usize)| {
-            let event = trace.get(id)?;
-            let fields = event.kind.fields();
-            let repeats = match count as u64 - 1 {
-                0 => String::new(),
-                others
-                    if fields.msg.is_some()
-                        && (fields.fault.is_some() || fields.reason.is_some()) =>
-                {
-                    format!(" (the same happened to {})", pluralize(others, "other message"))
-                }
-                others => format!(" (and {others} more like it)"),
-            };
-            let step = ExplanationStep {
-                event: id,
-                is_nested: false,
-                ..self.describe_event(trace, event, &repeats)
-            };
-            Some(step.caused_by(event.kind.fields().fault.and_then(|it| self.fault(it))))
-        };
-        selection.events.into_iter().filter_map(step).collect()
-    }
-
-    /// Describes how the `other` run avoids the failure, and selects the events of the failing run at that point.
-    fn describe_difference(
-        &self,
-        failing: &Trace,
-        other: &Trace,
-        focus: &Focus<'_>,
-        selection: &mut Selection<'_>,
-    ) -> Vec<ExplanationStep> {
-        let comparison = Comparison::new(failing, other);
-        let mut chain = comparison.missing_chain(focus);
-        let common = chain.first().and_then(|it| comparison.in_failing(other.get(it.cause)?));
-        selection.add_differences(&comparison, common.map_or(0, |it| it.id));
-        // A single message that does not name the affected operation may be unrelated to it.
-        let is_unrelated =
-            |it: &&TraceEvent| it.kind.fields().msg.is_some() && !focus.is_mentioned(other, it);
-        if chain.len() <= 1 && chain.iter().all(is_unrelated) {
-            let related = comparison
-                .missing_messages()
-                .find(|it| focus.is_mentioned(other, it) && comparison.in_failing(it).is_none());
-            let first = || {
-                comparison
-                    .missing_messages()
-                    .find(|it| focus.subject.is_none() || focus.is_mentioned(other, it))
-            };
-            chain = Vec::from_iter(related.or(chain.pop()).or_else(first));
-        }
-        let steps = chain
-            .iter()
-            .enumerate()
-            .filter(|(index, it)| *index == 0 || index + 1 == chain.len() || !is_implied(it));
-        let describe = |(index, event): (usize, &&TraceEvent)| {
-            let suffix = match comparison.in_failing(event) {
-                _ if index > 0 => String::new(),
-                Some(late) => {
-                    format!(" (in the failing run, not until {})", format_instant(late.at))
-                }
-                None => " (not in the failing run)".to_owned(),
-            };
-            self.describe_event(other, event, &suffix)
-        };
-        ends(steps, 1, 2).into_iter().map(describe).collect()
-    }
-
     fn explain_by_port(&self, run: &Run, causes: &Causes) -> Vec<ExplanationStep> {
         let (Target::Assertion(index), Some(false)) =
             (self.target, self.target.result(run).map(|it| it.outlasts_run))
@@ -464,48 +412,77 @@ impl Explainer<'_> {
             .collect()
     }
 
-    /// States a fact that no single event shows: the length of the worst sample, or the nodes that no message reached.
-    fn summarize(&self, run: &Run, trace: &Trace, focus: &Focus<'_>) -> Option<String> {
-        let (result, last) = (self.target.result(run)?, trace.get(focus.event)?);
+    /// Quotes the description of each warning mark that occurred before the violation.
+    fn describe_warnings(&self, run: &Run) -> Vec<ExplanationStep> {
+        let end =
+            self.target.result(run).and_then(AssertionResult::violating_event).map(|it| it.at);
+        let earlier = run.marks.iter().filter(|(_, it)| end.is_none_or(|end| it.first.at <= end));
+        let warnings = earlier.filter_map(|(name, count)| {
+            let mark = self.scenario.protocol.entry.warning_mark(name).or_else(|| {
+                marks::common()
+                    .find(|it| it.name == *name && it.name == marks::UNSYNCED_WRITES_LOST)
+            })?;
+            let (description, at) = (mark.description, format_instant(count.first.at));
+            Some(ExplanationStep::note(format!(
+                "mark {name}, first on {} at {at}: {description}",
+                describe::node(count.node)
+            )))
+        });
+        warnings.collect()
+    }
+
+    /// States a fact that no single step shows: the length of the worst sample, or the nodes that no message reached.
+    fn summarize(&self, run: &Run, trace: &Trace) -> Option<String> {
+        let result = self.target.result(run)?;
         if let Some((since, _)) = result.peak {
             return Some(format!(
                 "the gauge had been above 0 since {} when it reached this peak",
                 format_instant(since)
             ));
         }
-        if let Some((since, end)) = result.slowest {
-            let chain = causal_chain(trace, last.id);
-            let waits = chain
-                .windows(2)
-                .filter(|it| it[1].at > since)
-                .map(|it| (it[1].at.since(it[0].at.max(since)), it[1].at));
-            let wait = waits.max().map(|(wait, until)| {
-                format!(", including a wait of {} until {}", wait.rounded(), format_instant(until))
-            });
-            return Some(format!(
-                "the longest sample lasted {} from {}{}",
-                end.at.since(since).rounded(),
-                format_instant(since),
-                wait.unwrap_or_default()
-            ));
+        match self.focus(run)? {
+            Focus::Obligation { .. } if result.violation.as_ref().is_some_and(|it| it.is_late) => {
+                Some("the obligation was met, but after its deadline; compare `within` with the timeouts and backoffs of the protocol and its links".to_owned())
+            }
+            Focus::Sample { start, end } if self.scenario.protocol.entry.decode_span.is_none() => {
+                Some(format!(
+                    "the slowest sample lasted {} from {}",
+                    end.at.since(start).rounded(),
+                    format_instant(start)
+                ))
+            }
+            // A program also receives messages from its clients, which the trace does not show as messages.
+            Focus::Obligation { nodes, .. }
+                if Policy::of(self.scenario).has_state_machines && trace.unrecorded_events == 0 =>
+            {
+                let sends = trace
+                    .events
+                    .iter()
+                    .filter(|it| matches!(it.kind, Kind::Send { to, .. } if to != it.node));
+                let receivers: BTreeSet<NodeId> =
+                    sends.filter_map(|it| it.kind.fields().peer).collect();
+                let unreached =
+                    Vec::from_iter(nodes.iter().copied().filter(|it| !receivers.contains(it)));
+                (!unreached.is_empty())
+                    .then(|| format!("no message was ever sent to {}", node_list(&unreached)))
+            }
+            _ => None,
         }
-        let sends = trace
-            .events
-            .iter()
-            .filter(|it| matches!(it.kind, Kind::Send { to, .. } if to != it.node));
-        let receivers: BTreeSet<NodeId> = sends.filter_map(|it| it.kind.fields().peer).collect();
-        let unreached: Vec<NodeId> =
-            focus.nodes.iter().copied().filter(|it| !receivers.contains(it)).collect();
-        // A program also receives messages from its clients, which the trace does not show as messages.
-        (focus.is_liveness()
-            && !unreached.is_empty()
-            && Policy::of(self.scenario).has_state_machines)
-            .then(|| format!("no message was ever sent to {}", node_list(&unreached)))
     }
 }
 
 /// Replaces the event numbers of a rerun with those of the original run.
-fn link_to_original(original: &Trace, trace: &Trace, steps: &mut [ExplanationStep]) {
+fn link_to_original<'a>(original: &'a Trace, trace: &'a Trace, steps: &mut [ExplanationStep]) {
+    let content = |trace: &'a Trace, event: &TraceEvent| {
+        let fields = event.kind.fields();
+        (
+            event.node,
+            event.kind.name(),
+            fields.peer,
+            fields.fault,
+            fields.text.map(|it| trace.string(it)),
+        )
+    };
     for step in steps {
         let counterpart = trace.get(step.event).and_then(|event| {
             let later = &original.events[original.events.partition_point(|it| it.at < event.at)..];

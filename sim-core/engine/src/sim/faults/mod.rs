@@ -88,12 +88,20 @@ pub(crate) struct Faults {
     is_recurring: bool,
     /// Marks that select fault targets, each with the node that emitted it most recently.
     mark_targets: BTreeMap<String, Option<NodeId>>,
+    /// The mark that ends an outage. Without one, no outages are recorded.
+    pub(crate) recovery_mark: Option<&'static str>,
+    pub(crate) outages: Vec<super::Outage>,
 }
 
 impl Faults {
     /// Creates the state for a list of faults. Every fault number must be less than `fault_count`. `gst` is the
     /// network's global stabilization time, if any.
-    pub(crate) fn new(definitions: Vec<Fault>, fault_count: u32, gst: Option<SimTime>) -> Faults {
+    pub(crate) fn new(
+        definitions: Vec<Fault>,
+        fault_count: u32,
+        gst: Option<SimTime>,
+        recovery_mark: Option<&'static str>,
+    ) -> Faults {
         assert!(
             definitions.iter().all(|fault| fault.number < fault_count),
             "a fault number is out of range"
@@ -122,6 +130,8 @@ impl Faults {
             outlasts_run: false,
             pending_gst: gst,
             is_recurring: false,
+            recovery_mark,
+            outages: Vec::new(),
         }
     }
 

@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 
 use kernel::id::NodeId;
-use kernel::summary::is_of_kind;
 use kernel::time::SimTime;
 
 use super::fault::{Action, Trigger};
@@ -161,6 +160,11 @@ impl AnyEngine<'_> {
 
     /// Counts a mark and begins the faults that it triggers.
     pub(crate) fn count_mark(&mut self, node: NodeId, name: &str, event: u64) {
+        if self.faults.recovery_mark == Some(name) {
+            for outage in self.faults.outages.iter_mut().filter(|it| it.node == node) {
+                outage.end.get_or_insert(event);
+            }
+        }
         if self.faults.has_mark_targets() {
             self.faults.record_mark(node, name);
         }
@@ -171,9 +175,9 @@ impl AnyEngine<'_> {
         }
     }
 
-    /// Counts a handled message with the given summary and begins the faults that it triggers.
-    pub(crate) fn count_receive(&mut self, node: NodeId, summary: &str, event: u64) {
-        let is_match = |kind: &Option<String>| is_of_kind(&summary, kind.as_slice());
+    /// Counts a handled message of the given kind and begins the faults that it triggers.
+    pub(crate) fn count_receive(&mut self, node: NodeId, kind: &str, event: u64) {
+        let is_match = |filter: &Option<String>| filter.as_deref().is_none_or(|it| it == kind);
         let triggered = self.faults.triggers.receives.count(node, is_match);
         self.begin_faults(triggered, event);
     }

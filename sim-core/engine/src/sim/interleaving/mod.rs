@@ -11,9 +11,9 @@ use std::rc::Rc;
 
 use kernel::env::ChoiceSource;
 use kernel::id::NodeId;
+use kernel::summary::first_word;
 use kernel::time::{SimDuration, SimTime};
 
-use super::MessageScript;
 use super::cluster::{ErasedEffect, ErasedEvent, ErasedValue, Transmission, ValueRef};
 use super::engine::{AnyEngine, node_id};
 use super::interpret::EventCause;
@@ -261,8 +261,7 @@ impl AnyEngine<'_> {
         let texts = values
             .take(if is_ordered { 1 } else { usize::MAX })
             .map(|(index, value)| (index, value.to_string()));
-        let similar =
-            texts.filter(|(_, text)| MessageScript::kind(text) == MessageScript::kind(&step.text));
+        let similar = texts.filter(|(_, text)| first_word(text) == first_word(&step.text));
         similar
             .min_by_key(|(_, text)| {
                 Reverse(text.chars().zip(step.text.chars()).take_while(|(a, b)| a == b).count())

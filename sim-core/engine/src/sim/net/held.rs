@@ -21,6 +21,8 @@ pub(crate) struct HeldMessage {
     delay: [SimDuration; 2],
     /// Whether the copy has a scripted or temporary delay. Such a delay suspends deadlines until the copy arrives.
     is_delayed: bool,
+    /// The partition that holds the copy.
+    fault: u32,
 }
 
 impl AnyEngine<'_> {
@@ -37,16 +39,20 @@ impl AnyEngine<'_> {
         self.record_copy_event(EventKind::Hold, to, slot, fault, |msg, text| {
             TraceEventKind::Hold { msg, to, text, fault }
         });
-        self.net.held.push(HeldMessage { from, to, slot, delay, is_delayed });
+        self.net.held.push(HeldMessage { from, to, slot, delay, is_delayed, fault });
     }
 
     /// Releases the held copies that are no longer blocked by a partition, in send order.
     pub(crate) fn release_held(&mut self) {
         let network = Rc::clone(&self.net.model);
         for held in std::mem::take(&mut self.net.held) {
-            let HeldMessage { from, to, slot, delay, is_delayed } = held;
-            if self.faults.partition_between(from, to).is_some() {
-                self.net.held.push(held);
+            let HeldMessage { from, to, slot, delay, is_delayed, .. } = held;
+            if let Some(fault) = self.faults.partition_between(from, to) {
+                // Another partition that keeps the copy has an effect too, and must suspend the deadlines.
+                if fault != held.fault {
+                    self.record_fault_effect(fault, self.event_log.last_event());
+                }
+                self.net.held.push(HeldMessage { fault, ..held });
                 continue;
             }
             let copy =

@@ -58,7 +58,7 @@ impl AnyEngine<'_> {
         self.handle(node, input, cause);
     }
 
-    /// Handles a message and counts it for the fault triggers. The summary is built first, because the handler consumes
+    /// Handles a message and counts it for the fault triggers. The kind is read first, because the handler consumes
     /// the message.
     #[cold]
     fn handle_and_count_receive(
@@ -68,9 +68,9 @@ impl AnyEngine<'_> {
         input: ErasedEvent,
         cause: EventCause,
     ) {
-        let summary = self.cluster.value(ValueRef::Message(slot)).to_string();
+        let kind = self.cluster.value(ValueRef::Message(slot)).kind();
         self.handle(node, input, cause);
-        self.count_receive(node, &summary, cause.event);
+        self.count_receive(node, kind, cause.event);
     }
 
     /// Returns the reason to drop an arriving copy, if there is one.

@@ -1,43 +1,52 @@
 //! Scripts that select individual messages to deliver or to delay.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use kernel::id::NodeId;
 use kernel::time::SimDuration;
 
-/// The sender, receiver and kind of a message.
-type MessageClass = (NodeId, NodeId, String);
+use crate::sim::cluster::ErasedValue;
+
+/// The times of the selected copies of one kind, by sequence number.
+type Selections = BTreeMap<u64, Vec<Option<SimDuration>>>;
 
 /// A selection of individual message copies, each with an optional time.
 ///
 /// A copy is identified by its sender, receiver and kind, and by its 1-based sequence number among the copies with the
 /// same sender, receiver and kind. The identity is therefore stable when other kinds of messages are added or removed.
-/// The kind is the first word of the message in the trace, such as `Vote` for `Vote(term: 2)`.
+/// The kind is that of the [message](kernel::canonical::Digest::kind) or of its [frame](kernel::canonical::frame_kind).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct MessageScript(BTreeMap<MessageClass, BTreeMap<u64, Vec<Option<SimDuration>>>>);
+pub struct MessageScript(BTreeMap<(NodeId, NodeId), BTreeMap<String, Selections>>);
 
 impl MessageScript {
     /// Selects the `number`-th copy that has the given sender, receiver and kind. A copy that is selected twice is
     /// delivered twice.
-    pub fn add(&mut self, (from, to, kind): MessageClass, number: u64, time: Option<SimDuration>) {
-        let entries = self.0.entry((from, to, kind)).or_default();
-        entries.entry(number).or_default().push(time);
-    }
-
-    /// Returns the kind of a message, which is the first word of its trace text.
-    #[must_use]
-    pub fn kind(text: &str) -> &str {
-        let is_word = |c: char| c.is_alphanumeric() || c == '_';
-        let end = text.find(|c| !is_word(c)).unwrap_or(text.len());
-        &text[..end]
+    pub fn add(
+        &mut self,
+        (from, to, kind): (NodeId, NodeId, String),
+        number: u64,
+        time: Option<SimDuration>,
+    ) {
+        let selections = self.0.entry((from, to)).or_default().entry(kind).or_default();
+        selections.entry(number).or_default().push(time);
     }
 }
 
 /// The number of copies sent so far, by sender, receiver and kind.
 #[derive(Clone, Debug, Default)]
-pub(super) struct SendCounts(BTreeMap<MessageClass, u64>);
+pub(super) struct SendCounts {
+    counts: BTreeMap<(NodeId, NodeId, &'static str), u64>,
+    /// The lossless FIFO channels on which a message was withheld.
+    blocked: BTreeSet<(NodeId, NodeId)>,
+}
 
 impl SendCounts {
+    /// Returns whether the current message, which may be withheld, or an earlier one blocks a FIFO channel.
+    pub(super) fn blocks(&mut self, from: NodeId, to: NodeId, is_withheld: bool) -> bool {
+        self.blocked.extend(is_withheld.then_some((from, to)));
+        self.blocked.contains(&(from, to))
+    }
+
     /// Counts a sent copy and returns its entries in the script. A copy has one entry for each time that it was
     /// selected.
     pub(super) fn count_and_look_up<'n>(
@@ -45,13 +54,17 @@ impl SendCounts {
         script: &'n MessageScript,
         from: NodeId,
         to: NodeId,
-        text: &str,
+        message: &dyn ErasedValue,
     ) -> &'n [Option<SimDuration>] {
-        let class = (from, to, MessageScript::kind(text).to_owned());
-        let entries = script.0.get(&class);
-        let number = self.0.entry(class).or_default();
-        *number += 1;
-        let times = entries.and_then(|entries| entries.get(number));
-        times.map_or(&[], Vec::as_slice)
+        let Some(channel) = script.0.get(&(from, to)) else { return &[] };
+        let mut count = |kind| {
+            let selections = channel.get(kind)?;
+            let number = self.counts.entry((from, to, kind)).or_default();
+            *number += 1;
+            selections.get(number)
+        };
+        let (kind, frame) = (message.kind(), message.frame_kind());
+        let by_frame = if frame == kind { None } else { count(frame) };
+        count(kind).or(by_frame).map_or(&[], Vec::as_slice)
     }
 }

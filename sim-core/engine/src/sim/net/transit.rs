@@ -259,16 +259,20 @@ impl AnyEngine<'_> {
                 self.scheduler.now(),
                 is_sampled,
             ),
-            ValueInfo::Tick | ValueInfo::Other => is_sampled,
+            _ => is_sampled,
         }
     }
 
     /// Returns the scripted additional delay of a copy.
     fn scripted_delay(&mut self, extra_delay: &DelayedMessages, copy: Transit) -> SimDuration {
         let body = self.net.in_flight.get(copy.slot).body;
-        let text = self.cluster.value(ValueRef::Message(body)).to_string();
-        let entries =
-            self.net.send_counts.count_and_look_up(&extra_delay.copies, copy.from, copy.to, &text);
+        let message = self.cluster.value(ValueRef::Message(body));
+        let entries = self.net.send_counts.count_and_look_up(
+            &extra_delay.copies,
+            copy.from,
+            copy.to,
+            message,
+        );
         entries.last().copied().flatten().unwrap_or_default()
     }
 
@@ -281,11 +285,13 @@ impl AnyEngine<'_> {
     ) -> Result<u32, DropReason> {
         let Transit { from, to, slot, ordinal, .. } = copy;
         let body = self.net.in_flight.get(slot).body;
-        let text = self.cluster.value(ValueRef::Message(body)).to_string();
-        let times = self.net.send_counts.count_and_look_up(deliveries, from, to, &text);
+        let message = self.cluster.value(ValueRef::Message(body));
+        let times = self.net.send_counts.count_and_look_up(deliveries, from, to, message);
         let number = network.default_channel.fault_numbers.loss;
         network.check_sendable(from, to, copy.size)?;
-        if times.is_empty() {
+        // A lossless FIFO channel only delays a message that is not listed, so the later ones have to wait for it.
+        let is_fifo = network.buffer_during_partition && network.channel_model(from, to).fifo;
+        if is_fifo && self.net.send_counts.blocks(from, to, times.is_empty()) || times.is_empty() {
             return Err(DropReason::Lost(number));
         }
         let now = self.scheduler.now();

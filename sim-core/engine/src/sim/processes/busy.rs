@@ -160,7 +160,11 @@ impl AnyEngine<'_> {
                 self.processes.pending_inputs -= 1;
                 backlog.push_front(input);
             }
-            Work::Writing(effects, ..) => {
+            Work::Writing(effects, cause, _) => {
+                self.event_log
+                    .recorder()
+                    .into_iter()
+                    .for_each(|it| it.record_incomplete_write(cause.event));
                 self.processes.pending_inputs -= 1;
                 self.drop_effects(node, effects);
             }

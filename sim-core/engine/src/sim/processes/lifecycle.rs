@@ -23,6 +23,9 @@ impl AnyEngine<'_> {
         self.record_fault_effect(fault, event);
         let moment = self.moment(event);
         self.processes.mark_down(node, moment, fault, DownReason::Crashed);
+        if self.faults.recovery_mark.is_some() {
+            self.faults.outages.push(crate::sim::Outage { node, fault, start: event, end: None });
+        }
         self.trace_event(event, cause, node, |_| TraceEventKind::Crash(fault));
         self.observe(event, ErasedObservation::Crashed(node));
         self.emit_output(|| Output::Crashed(node, fault));
@@ -101,6 +104,8 @@ impl AnyEngine<'_> {
         let Some(incarnation) = self.processes.recover(node, fault) else {
             return;
         };
+        // The restart is the next event.
+        self.capture_state(node, self.event_log.last_event() + 1);
         // Only the program is rebuilt. The node boots from its existing disk.
         self.cluster.rebuild(node);
         if disk_lost {

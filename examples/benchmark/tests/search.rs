@@ -1,0 +1,46 @@
+//! The default search finds the planted bugs from fault-free scenarios, and raises no false alarm.
+
+use std::time::Instant;
+
+use benchmark::{Abd, FloodSet, Vr};
+use stormglass::testing::Check;
+
+/// The number of runs per search. They take a few CPU-seconds.
+const RUNS: u64 = 10_000;
+
+/// The search rarely finds `NoNonce`, and has never found `ForgetsView`.
+const VR_BUGS: [&str; 8] = ["StaleClientTable", "VotesWhileRecovering", "LongestLog", "CountsOldVote", "TransferTruncates", "PreparesInViewChange", "RepeatsStartView", "CountsAcks"];
+const ABD_BUGS: [&str; 7] = ["NoTieBreak", "NoWriteBack", "ReusesIds", "BackgroundRepair", "AcksBeforeSync", "ReusesTimestamp", "CountsResponses"];
+
+fn vr() -> Check {
+    Check::new::<Vr>("scenarios/vr.ron").seeds(RUNS)
+}
+
+fn abd() -> Check {
+    Check::new::<Abd>("scenarios/abd.ron").seeds(RUNS)
+}
+
+/// Prints the first failing run of each search, and its time including the minimization.
+#[test]
+fn finds_the_planted_bugs() {
+    let searches = VR_BUGS.map(|bug| (bug, vr())).into_iter().chain(ABD_BUGS.map(|bug| (bug, abd())));
+    for (bug, check) in searches {
+        let (nodes, start) = (if matches!(bug, "CountsAcks" | "CountsResponses") { 5 } else { 3 }, Instant::now());
+        let report = check.set("nodes", nodes).set("protocol.bug", bug).assert_fails();
+        println!("{bug}: run {} after {:.1?}", report.searches[0].runs, start.elapsed());
+    }
+}
+
+#[test]
+fn finds_the_missing_round() {
+    Check::new::<FloodSet>("scenarios/floodset.ron").seeds(5_000).assert_fails();
+}
+
+#[test]
+fn correct_protocols_pass() {
+    for nodes in [3, 5] {
+        vr().set("nodes", nodes).assert_passes();
+        abd().set("nodes", nodes).assert_passes();
+    }
+    Check::new::<FloodSet>("scenarios/floodset.ron").set("protocol.rounds", 3).seeds(5_000).assert_passes();
+}

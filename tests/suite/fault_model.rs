@@ -1,0 +1,201 @@
+//! The faults of a search follow the claimed fault model, and never the behavior of the code under test.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use builtin::builtin_registry;
+use engine::trace::TraceEventKind;
+use multicast::{BestEffort, Deliver, Multicast, MulticastPort};
+use scenarios::format::{FaultFamily, Scenario, Sources};
+use scenarios::run::{RunOptions, evaluate};
+use scenarios::search::{Chaos, Search, SearchSeeds};
+use scenarios::testing::parse;
+use stormglass::prelude::*;
+
+use crate::search::{never_cancel, scenario_loader};
+
+fn default_chaos(scenario: &Scenario) -> Chaos {
+    Chaos::for_families(scenario, &FaultFamily::ALL.map(|it| it.1), None)
+}
+
+fn families(fields: &str) -> Vec<FaultFamily> {
+    default_chaos(&parse(builtin_registry(), &format!(r#"(name: "s", {fields})"#)))
+        .families()
+        .to_vec()
+}
+
+#[test]
+fn quorum_size_does_not_select_the_faults() {
+    for (protocol, nodes) in
+        ["Bracha", "AuthenticatedEcho", "SignedEcho"].into_iter().zip([4, 5, 7])
+    {
+        let with = |quorum: &str| {
+            families(&format!(
+                r#"nodes: {nodes}, protocol: {protocol}(f: 1, {quorum}), links: Assumed(Authenticated), workload: [(at: "0s", node: 0, do: Multicast("x"))]"#
+            ))
+        };
+        assert!(with("").contains(&FaultFamily::Byzantine));
+        (1..=nodes).for_each(|quorum| {
+            assert_eq!(with(&format!("quorum: {quorum}")), with(""), "{protocol} {quorum}")
+        });
+    }
+}
+
+#[test]
+fn scenario_overrides_the_model_of_the_protocol() {
+    for (protocol, model, family, is_injected) in [
+        ("EagerMulticast", "", FaultFamily::Restarts, false),
+        ("EagerMulticast", "fault_model: CrashRecovery", FaultFamily::Restarts, true),
+        ("EagerMulticast", "fault_model: Byzantine", FaultFamily::Byzantine, true),
+        ("Paxos", "", FaultFamily::Restarts, true),
+        ("Paxos", "", FaultFamily::Byzantine, false),
+        ("Paxos", "fault_model: CrashStop", FaultFamily::Restarts, false),
+        ("Paxos", "fault_model: CrashStop(faulty: 0)", FaultFamily::Crashes, false),
+        ("IsisMulticast", "fault_model: CrashStop(faulty: 1)", FaultFamily::Crashes, true),
+    ] {
+        let injected = families(&format!(
+            "nodes: 4, protocol: {protocol}, links: Assumed(Authenticated), {model}"
+        ));
+        assert_eq!(injected.contains(&family), is_injected, "{protocol} {model}");
+    }
+}
+
+/// Best-effort multicast. A restarted node has recovered after 25ms, and only then writes to disk.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Settings)]
+#[marks(recovered = "a node completed its recovery")]
+struct SlowRecovery {
+    /// Whether the node writes to disk.
+    #[setting(default = true)]
+    persists: bool,
+}
+
+#[payload(Copy)]
+struct Recovery;
+
+#[payload]
+#[derive(Default)]
+struct Flag(bool);
+
+impl Disk for Flag {
+    type Write = Flag;
+
+    fn apply(&mut self, write: Flag) {
+        *self = write;
+    }
+}
+
+impl Protocol for SlowRecovery {
+    type Offers = MulticastPort<Text, BestEffort>;
+    type Needs = Link<Text, FairLoss>;
+    type Timer = Recovery;
+    type Disk = Flag;
+
+    fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
+        match event {
+            Event::Boot(boot) if boot.is_recovery() => {
+                fx.arm(Recovery, SimDuration::from_millis(25))
+            }
+            Event::Boot(_) => (),
+            Event::Request(Multicast(payload)) => fx.send(Group::All, payload),
+            Event::Indication(Arrival { from, msg }) => {
+                fx.indicate(Deliver { origin: from, payload: msg })
+            }
+            Event::Timer(Recovery) => {
+                if self.persists {
+                    fx.persist(Flag(true));
+                }
+                fx.mark("recovered");
+            }
+        }
+    }
+}
+
+impl ProtocolSpec for SlowRecovery {
+    const INFO: ProtocolInfo = ProtocolInfo::new("SlowRecovery", "a test protocol");
+    type Port = MulticastPort<Text, BestEffort>;
+    type Message = Text;
+    type Links = FairLoss;
+
+    fn fault_assumptions(&self, nodes: u32) -> FaultAssumptions {
+        FaultAssumptions::from(FaultTolerance::majority(nodes)).faulty_until("recovered")
+    }
+
+    fn layers(self, _: NodeId) -> impl Layers<Self> {
+        self
+    }
+}
+
+fn slow_recovery(registry: &Registry, fields: &str) -> Scenario {
+    let workload = r#"workload: [(every: "10ms", count: 12, node: 0, do: Multicast("x"))]"#;
+    parse(
+        registry,
+        &format!(r#"(name: "s", {workload}, expect: ["always no_creation"], {fields})"#),
+    )
+}
+
+#[test]
+fn a_missing_write_disables_no_fault() {
+    let registry = Registry::new().with::<SlowRecovery>();
+    let [correct, forgetful] = [true, false].map(|it| {
+        default_chaos(&slow_recovery(
+            &registry,
+            &format!("nodes: 3, protocol: SlowRecovery(persists: {it})"),
+        ))
+    });
+    assert!(
+        correct.families().contains(&FaultFamily::Restarts)
+            && correct.families().contains(&FaultFamily::Disks)
+    );
+    assert_eq!(correct.families(), forgetful.families());
+    // Only a run with a restart writes.
+    assert!(correct.writes_to_disk() && !forgetful.writes_to_disk());
+}
+
+/// Counts the nodes that are down or recovering in the trace of each run.
+#[test]
+fn recovering_nodes_count_as_faulty() {
+    let (registry, sources) = (Registry::new().with::<SlowRecovery>(), Sources::new());
+    for (nodes, tolerated) in [(3, 1), (5, 2)] {
+        let scenario = slow_recovery(&registry, &format!("nodes: {nodes}, protocol: SlowRecovery"));
+        let chaos = default_chaos(&scenario);
+        let search = Search {
+            loader: scenario_loader(&sources, registry.entries()),
+            scenario: &scenario,
+            chaos: Some(&chaos),
+            requested: &[],
+        };
+        let (mut fingerprints, mut most) = (BTreeMap::new(), 0);
+        search.run(SearchSeeds::unsharded(1, 60), 1, &never_cancel, &mut |trial| {
+            fingerprints.insert(trial.seed, trial.fingerprint);
+            never_cancel()
+        });
+        for (seed, fingerprint) in fingerprints {
+            let run = evaluate(
+                &search.scenario(seed).unwrap(),
+                RunOptions { record: true, ..RunOptions::default() },
+            );
+            assert_eq!((run.fingerprint, run.too_many_faulty), (fingerprint, None), "seed {seed}");
+            let mut faulty = BTreeSet::new();
+            for event in run.trace.unwrap().events {
+                match event.kind {
+                    TraceEventKind::Crash(_) => _ = faulty.insert(event.node),
+                    TraceEventKind::Mark(_) => _ = faulty.remove(&event.node),
+                    _ => (),
+                }
+                most = most.max(faulty.len());
+            }
+        }
+        assert_eq!(most, tolerated);
+    }
+    let faulty = |second: &str| {
+        let faults = format!(
+            r#"faults: [Crash(node: 1, at: "10ms", for: "1ms"), Crash(node: 2, at: "{second}", for: "1ms")]"#
+        );
+        evaluate(
+            &slow_recovery(&registry, &format!("nodes: 3, protocol: SlowRecovery, {faults}")),
+            RunOptions::default(),
+        )
+        .too_many_faulty
+        .map(|it| it.faulty)
+    };
+    assert_eq!([faulty("30ms"), faulty("40ms")], [Some(2), None]);
+}
