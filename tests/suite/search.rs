@@ -5,8 +5,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use builtin::builtin_registry;
 use kernel::property::{Violation, ViolationKind};
-use scenarios::format::Trust;
-use scenarios::format::{FaultKind, Overrides, RegistryEntry, Scenario, Sources, Timing, read};
+use scenarios::format::{
+    FaultKind, FaultSpec, Overrides, RegistryEntry, Scenario, Sources, Timing, Trust, read,
+};
 use scenarios::run::{RunOptions, run};
 use scenarios::search::{
     Chaos, Failure, FaultFamily, ScenarioLoader, Search, SearchSeeds, ShrinkOptions, shrink,
@@ -460,10 +461,17 @@ fn faults_that_only_renumber_messages_are_removed() {
         workload: [(rate: "30/s", until: "300ms", node: All, do: Write("v")), (rate: "60/s", until: "300ms", node: All, do: Read)],
         expect: ["always linearizability"])"#;
     let minimized = minimized_failures(text, &FaultFamily::ALL.map(|it| it.1), 2_000);
-    let with_faults = Vec::from_iter(
-        minimized.iter().filter(|it| !it.faults.is_empty()).map(Scenario::resolved_text),
-    );
-    assert!(minimized.len() >= 10 && with_faults.is_empty(), "{}", with_faults.concat());
+    // A node runs one operation at a time, so only a restart lets it start another one while a write is unfinished.
+    let abandons_write = |it: &Scenario, fault: &FaultSpec| {
+        let FaultKind::Crash { node, .. } = &fault.kind else { return false };
+        let own = Vec::from_iter(it.workload.iter().filter(|entry| entry.node == *node));
+        own.len() > 1 && own[0].operation_name == "Write"
+    };
+    let with_faults =
+        minimized.iter().filter(|it| !it.faults.iter().all(|fault| abandons_write(it, fault)));
+    let with_faults = Vec::from_iter(with_faults.map(Scenario::resolved_text));
+    assert!(minimized.iter().filter(|it| it.faults.is_empty()).count() >= 10);
+    assert!(with_faults.is_empty(), "{}", with_faults.concat());
 }
 
 /// A list of deliveries would make a correct synchronous protocol fail too.

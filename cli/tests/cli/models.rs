@@ -47,5 +47,5 @@ fn a_minimized_failure_keeps_its_omission() {
     fs::write(directory.path().join("s.ron"), scenario).expect("the file should be writable");
     let arguments = ["check", "s.ron", "--chaos", "losses", "--faulty", "1", "--fail-fast"];
     let (text, _) = run_combined(directory.path(), &arguments);
-    assert!(text.contains("needs an omission") && text.contains("Omission(node"), "{text}");
+    assert!(text.contains("triggered by an omission") && text.contains("Omission(node"), "{text}");
 }

@@ -81,7 +81,7 @@ fn search_shrinks_and_explains_a_lost_write() {
     let report = project.expect(
         "check s.ron --chaos --fail-fast --for 20min -j 2 --check-determinism",
         1,
-        &["needs a power loss, minimized", "db  loses power", "unsynced bytes"],
+        &["triggered by a power loss, minimized", "db  loses power", "unsynced bytes"],
     );
     assert_eq!(report.matches("Crash(").count(), 1, "{report}");
     project.expect("view latest -o run.html", 0, &[]);

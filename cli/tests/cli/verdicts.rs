@@ -480,9 +480,9 @@ fn failures_that_need_different_faults_are_separate() {
         &copy_inputs(),
         "check two-bugs-one-report.ron --chaos --seeds 30",
         1,
-        "needs a restart, minimized",
+        "triggered by a restart, minimized",
     );
-    assert!(report.contains("needs a duplicated message, minimized"), "{report}");
+    assert!(report.contains("triggered by a duplicated message, minimized"), "{report}");
 }
 
 #[test]
@@ -581,7 +581,7 @@ fn explanations_show_the_decisive_step() {
             "n0  timer end of period → marks process_detected",
         ),
         ("flapping", "no-retransmission", "289", "flapping (300ms down"),
-        ("quorum-register", "majority-down", "669", "its first step that the failing run lacks"),
+        ("quorum-register", "majority-down", "669", "that run diverges at"),
         ("snapshot", "uncommitted", "25", "n0  request Compact"),
     ] {
         let (report, _) = run_combined(

@@ -266,7 +266,7 @@ impl Shrinker<'_> {
         *tree = (0..schedule.len()).rev().find_map(|step| {
             let mut shorter = tree.clone();
             apply_schedule(&mut shorter, schedule.without_steps(&BTreeSet::from([step]), 1));
-            (!self.should_stop()).then(|| self.without_one_node(&shorter)).flatten()
+            (!self.should_stop()).then(|| self.with_fewer_nodes(&shorter)).flatten()
         })?;
         Some(())
     }

@@ -73,10 +73,10 @@ impl Failure {
             && self.needs.iter().all(|it| other.needs.contains(it))
     }
 
-    /// Describes [`Failure::needs`] as a suffix, such as `, needs a restart`. It is empty if there are none.
+    /// Describes [`Failure::needs`] as a suffix, such as `, triggered by a restart`. It is empty if there are none.
     #[must_use]
     pub fn describe_needs(&self) -> String {
-        let prefixes = std::iter::once(", needs").chain(std::iter::repeat(" and"));
+        let prefixes = std::iter::once(", triggered by").chain(std::iter::repeat(" and"));
         prefixes.zip(&self.needs).map(|(prefix, class)| format!("{prefix} {class}")).collect()
     }
 

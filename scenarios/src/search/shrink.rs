@@ -300,7 +300,7 @@ impl Shrinker<'_> {
         let node_sets = faults.iter().flat_map(|fault| fault.kind.node_sets());
         let node_fields: Vec<&str> = node_sets.map(|(name, _)| name).collect();
         loop {
-            while let Some(smaller_cluster) = self.without_one_node(tree) {
+            while let Some(smaller_cluster) = self.with_fewer_nodes(tree) {
                 *tree = smaller_cluster;
             }
             let (mut index, mut changed) = (0, false);
@@ -341,15 +341,22 @@ impl Shrinker<'_> {
         }
     }
 
-    /// Returns the scenario with one node removed, if the failure persists.
-    pub(super) fn without_one_node(&mut self, tree: &RonValue) -> Option<RonValue> {
+    /// Returns the scenario without one or two of its nodes, if the failure persists.
+    pub(super) fn with_fewer_nodes(&mut self, tree: &RonValue) -> Option<RonValue> {
         // A metric depends on the number of nodes.
         let scenario = self.loader.read(tree).filter(|_| !self.failure.is_metric())?;
         // Try only the nodes with the highest IDs. If none of them can be removed, the others rarely can.
-        let mut all = (0..scenario.nodes).rev().take(NODES_MAX);
-        all.find_map(|node| {
-            let smaller_cluster = without_node(&scenario, node)?;
-            self.test_candidate(&smaller_cluster)
+        let all = (0..scenario.nodes).rev().take(NODES_MAX);
+        let mut smaller = all.filter_map(|node| Some((node, without_node(&scenario, node)?)));
+        smaller.clone().find_map(|(_, tree)| self.test_candidate(&tree)).or_else(|| {
+            // A quorum bug can depend on whether the number of nodes is even.
+            (4..=5).contains(&scenario.nodes).then_some(())?;
+            smaller.find_map(|(first, tree)| {
+                let scenario = self.loader.read(&tree)?;
+                (0..first)
+                    .rev()
+                    .find_map(|second| self.test_candidate(&without_node(&scenario, second)?))
+            })
         })
     }
 

@@ -25,7 +25,10 @@ impl ScenarioCheck<'_> {
             None => "",
         };
         let (runs, inconclusive) = (stats.runs, stats.inconclusive_runs);
-        let percent = (100 * inconclusive).div_ceil(runs.max(1));
+        let percent = match 100 * inconclusive / runs.max(1) {
+            0 if inconclusive > 0 => "<1".to_owned(),
+            percent => percent.to_string(),
+        };
         let seed = self
             .args
             .overriding
@@ -44,7 +47,10 @@ impl ScenarioCheck<'_> {
             );
         }
         text.push('\n');
-        if let Some((run, reason)) = &stats.first_inconclusive {
+        // Next to a failure, this command would be mistaken for the one that reproduces it.
+        if let Some((run, reason)) =
+            stats.first_inconclusive.as_ref().filter(|_| stats.failed_runs == 0)
+        {
             let reproduce_line = self.reproduce_line(*run);
             let _ = writeln!(text, "  inconclusive in run {run}: {reason}");
             let _ = write!(text, "  {reproduce_line}");

@@ -316,7 +316,8 @@ impl<S: SequentialSpec, K: CallKey> Object<S, K> {
             Response::Returned(_, reply) => summary(reply),
             Response::Pending | Response::NotExecuted => String::new(),
         };
-        let legal_replies: Vec<String> = illegal.legal_replies.iter().map(summary).collect();
+        let legal_replies: Vec<String> =
+            illegal.legal_replies.iter().map(|it| format!("`{}`", summary(it))).collect();
         let allowed = match &legal_replies[..] {
             [] => None,
             [only] => Some(only.clone()),
@@ -332,7 +333,7 @@ impl<S: SequentialSpec, K: CallKey> Object<S, K> {
         let (node, request) = (key.client().named(), summary(&operation.request));
         let message = Description::about(
             key,
-            format!("{node} received {received} for {key} {request}, {reason}"),
+            format!("{node} received `{received}` for {key} {request}, {reason}"),
         );
         Violation::new(*last, &[key.client()], message)
     }

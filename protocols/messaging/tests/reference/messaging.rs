@@ -324,7 +324,8 @@ fn latest_takeover(
     index: usize,
     partition: Option<u32>,
 ) -> Option<&Event<MessageEvent>> {
-    takeovers(events, index, partition).max_by_key(|e| &e.value)
+    // A repeated report of an epoch is no new takeover.
+    takeovers(events, index, partition).min_by_key(|e| std::cmp::Reverse(&e.value))
 }
 
 /// Returns whether another broker has taken over a partition from the node of `point`.

@@ -113,7 +113,7 @@ mod tests {
         harness.end_as(add, CallOutcome::Unknown);
         assert_eq!(
             harness.try_end(read, CallOutcome::Success(Value(2))),
-            Err("node 1 received 2 for #1.1 Read, but the earlier responses allow only 1 or 3"
+            Err("node 1 received `2` for #1.1 Read, but the earlier responses allow only `1` or `3`"
                 .into())
         );
     }
@@ -132,7 +132,7 @@ mod tests {
         };
         assert_eq!(
             violation.message,
-            "node 1 received 0 for #1.2 Read, but the earlier responses allow only 1"
+            "node 1 received `0` for #1.2 Read, but the earlier responses allow only `1`"
         );
         assert_eq!(violation.nodes, [NodeId(1)]);
         assert!(harness.try_end(slow, CallOutcome::Success(Value(1))).is_err());

@@ -193,8 +193,7 @@ impl<'a> Explainer<'a> {
         let difference = is_comparable
             .then(|| first_difference(failing, &failing.with_same_view(&trace), end))
             .flatten();
-        let suffix =
-            if difference.is_some() { "; its first step that the failing run lacks:" } else { "" };
+        let suffix = if difference.is_some() { "; that run diverges at:" } else { "" };
         let outcome = ExplanationStep::note(format!("{phrase}, {}{suffix}", self.outcome(&other)));
         [outcome].into_iter().chain(difference).collect()
     }
@@ -340,9 +339,9 @@ impl<'a> Explainer<'a> {
                 "cause: a scripted schedule: only the timers in `timing` fire",
             ));
         }
-        let mut kept = self.scenario.protocol.instrumentation.fault_settings.clone();
+        let kept = &self.scenario.protocol.instrumentation.fault_settings;
         if matches!(self.scenario.timing, Timing::PartiallySynchronous { .. }) {
-            kept.push("network.latency".to_owned());
+            steps.push(ExplanationStep::note("possible cause: the latencies before the network stabilizes, which no rerun removes"));
         }
         steps.extend(kept.iter().map(|path| {
             ExplanationStep::note(format!("possible cause: `{path}`, which no rerun removes"))

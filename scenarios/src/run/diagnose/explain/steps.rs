@@ -265,18 +265,32 @@ impl<'a> Steps<'a> {
                 };
                 return (format!("receives {text} from {}{forgery}", from(sender)), Some(sent));
             }
-            Kind::Recover(_) if self.has_empty_disk(position) => {
-                "restarts, and has never written to disk".to_owned()
+            Kind::Recover(_) if Policy::of(self.scenario).shows_messages => {
+                self.describe_restart(position, input)
             }
             _ => describe::fault(self.scenario, input),
         };
         (description, None)
     }
 
-    fn has_empty_disk(&self, position: usize) -> bool {
-        let earlier = self.all[..position].iter().filter(|it| it.node == self.all[position].node);
-        Policy::of(self.scenario).shows_messages
-            && earlier.flat_map(|it| &it.events).all(|it| !matches!(it.kind, Kind::Persist(_)))
+    fn describe_restart(&self, position: usize, input: &TraceEvent) -> String {
+        let earlier = self.all[..position].iter().filter(|it| it.node == input.node);
+        let restarts = earlier
+            .clone()
+            .filter_map(|it| it.input)
+            .filter(|it| matches!(it.kind, Kind::Recover(_)));
+        let has_written =
+            earlier.flat_map(|it| &it.events).any(|it| matches!(it.kind, Kind::Persist(_)));
+        let disk = if has_written { "" } else { ", and has never written to disk" };
+        // A node that joins again also starts a new incarnation.
+        let has_joins =
+            self.scenario.faults.iter().any(|it| matches!(it.kind, FaultKind::Join { .. }));
+        let incarnation = if has_joins {
+            String::new()
+        } else {
+            format!(" as incarnation {}", restarts.count() + 1)
+        };
+        format!("{}{incarnation}{disk}", describe::fault(self.scenario, input))
     }
 
     /// Returns the writes, outputs, marks and sends of a step, in order. `has_fates` adds the fate of each message.
