@@ -109,7 +109,7 @@ pub mod external {
     pub use external::{External, JsonPort, parse_node};
 }
 
-/// Support for `cargo test`: unit tests of one node, snapshots of traces, and searches for failures.
+/// Support for `cargo test`: unit tests of one node, snapshots of traces, tests that control a run, and searches for failures.
 ///
 /// ```no_run
 /// use std::time::Duration;
@@ -122,10 +122,13 @@ pub mod external {
 ///     .assert_passes();
 /// ```
 pub mod testing {
-    pub use commands::testing::{Check, CheckError, CheckReport};
+    pub use commands::testing::{
+        Check, CheckError, CheckReport, Output, ScenarioSource, Simulation, simulate,
+    };
     pub use engine::sim::Bounds;
     pub use kernel::test_harness::TestHarness;
     pub use scenarios::run::{AssertionResult, AssertionStatus, Run, Verdict};
+    pub use scenarios::script::FaultHandle;
     pub use scenarios::search::{
         Failure, FailureGroup, FailureKind, Goal, InconclusiveReason, Occurrences, SearchReport,
     };

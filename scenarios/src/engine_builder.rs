@@ -66,6 +66,20 @@ pub struct ScheduledJob {
     pub payload: Option<kernel::text::Text>,
 }
 
+impl ScheduledJob {
+    /// Returns the first request of the job, given the request of each operation.
+    pub(crate) fn first_request<P: PortSpec>(&self, requests: &[Req<P>]) -> Req<P> {
+        let mut request = requests[self.job.request].clone();
+        if let (Some(written), Some(unique)) = (P::payload(&mut request), &self.payload) {
+            written.clone_from(unique);
+        }
+        match self.repetition {
+            0 => request,
+            n => P::nth_request(&request, n),
+        }
+    }
+}
+
 /// The properties and metrics requested at a protocol's port.
 #[derive(Clone)]
 pub struct MonitorConfig {
@@ -228,16 +242,11 @@ fn build_simulation<'s, N: Node<Offers: PortSpec>>(
         Some(instance) => Sim::real_time(setup, instance, program),
     };
     sim.use_port_spec();
-    for ScheduledJob { job, numbered, repetition, payload } in jobs {
-        let mut request = requests[job.request].clone();
-        if let (Some(written), Some(unique)) = (N::Offers::payload(&mut request), payload) {
-            *written = unique;
-        }
+    for scheduled in jobs {
+        let request = scheduled.first_request::<N::Offers>(requests);
+        let ScheduledJob { job, numbered, .. } = scheduled;
         sim.add_job(Job {
-            request: match repetition {
-                0 => request,
-                n => N::Offers::nth_request(&request, n),
-            },
+            request,
             nth_request: if numbered {
                 N::Offers::nth_request
             } else {

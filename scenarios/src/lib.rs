@@ -21,6 +21,7 @@ mod pool;
 pub mod protocol_spec;
 pub mod registry;
 pub mod run;
+pub mod script;
 pub mod search;
 pub mod snapshot;
 pub mod storage;

@@ -53,6 +53,7 @@ mod reference;
 mod replications;
 mod runner;
 mod scale;
+mod scripts;
 mod search;
 mod stacks;
 mod swarm;

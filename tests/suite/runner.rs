@@ -19,6 +19,8 @@ enum Bug {
     Panics,
     /// Keeps global state, so a second run differs from the first.
     UsesGlobalState,
+    /// Like `DeliversCounter`, with its own counter.
+    Drifts,
     /// Delivers the value of a global counter, so every run violates `no_creation` differently.
     DeliversCounter,
     /// Sends messages to itself forever.
@@ -26,7 +28,7 @@ enum Bug {
 }
 
 static GLOBAL_STATE: AtomicU32 = AtomicU32::new(0);
-static COUNTER: AtomicU32 = AtomicU32::new(0);
+static COUNTERS: [AtomicU32; 2] = [const { AtomicU32::new(0) }; 2];
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct Buggy(Bug);
@@ -51,8 +53,10 @@ impl Protocol for Buggy {
                     {
                         return;
                     }
-                    Bug::DeliversCounter => {
-                        let count = COUNTER.fetch_add(1, Ordering::Relaxed).to_string();
+                    Bug::DeliversCounter | Bug::Drifts => {
+                        let count = COUNTERS[usize::from(self.0 == Bug::Drifts)]
+                            .fetch_add(1, Ordering::Relaxed)
+                            .to_string();
                         let payload = Text::from(count.as_str());
                         fx.indicate(Deliver { origin: from, payload });
                     }
@@ -69,7 +73,7 @@ impl Protocol for Buggy {
 macro_rules! buggy {
     ($($name:ident)+) => {$(
         #[derive(Clone, Debug, macros::Settings)]
-        struct $name;
+        pub(crate) struct $name;
 
         impl ProtocolSpec for $name {
             const INFO: ProtocolInfo = ProtocolInfo {
@@ -91,7 +95,7 @@ macro_rules! buggy {
     )+};
 }
 
-buggy!(Panics UsesGlobalState DeliversCounter NeverQuiescent);
+buggy!(Panics Drifts UsesGlobalState DeliversCounter NeverQuiescent);
 
 fn buggy_registry() -> Registry {
     let registry = Registry::new().with::<Panics>().with::<DeliversCounter>();

@@ -8,6 +8,8 @@ use scenarios::testing::runs;
 
 #[path = "../tour/acked.rs"]
 mod acked;
+#[path = "../tour/failover.rs"]
+mod failover;
 #[path = "../../udp/runtime/examples/hello.rs"]
 mod hello;
 #[path = "../tour/tickets.rs"]
@@ -28,14 +30,18 @@ fn custom_protocol_runs_in_a_scenario() {
 
 /// The code in the guide matches the code tested here.
 #[test]
-fn guide_matches_tickets_source() {
+fn guide_matches_its_sources() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
-    let page = fs::read_to_string(root.join("../docs/custom-ports.md"))
-        .expect("docs/custom-ports.md should be readable");
-    for file in ["tickets.rs", "tickets.ron"] {
-        let text = fs::read_to_string(root.join("tour").join(file))
-            .expect("the tutorial source should be readable");
-        assert!(page.contains(text.trim_end()), "docs/custom-ports.md does not match {file}");
+    let read =
+        |file: &str| fs::read_to_string(root.join(file)).expect("the file should be readable");
+    for (page, example) in [("custom-ports.md", "tickets"), ("scripted-tests.md", "failover")] {
+        for extension in ["rs", "ron"] {
+            let text = read(&format!("tour/{example}.{extension}")).replace("../tour/", "tests/");
+            assert!(
+                read(&format!("../docs/{page}")).contains(text.trim_end()),
+                "{page} does not match {example}.{extension}"
+            );
+        }
     }
 }
 

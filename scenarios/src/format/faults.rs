@@ -373,7 +373,7 @@ impl FaultKind {
     }
 
     /// Returns the start and end rules.
-    pub(super) fn info(&self) -> FaultInfo {
+    pub(crate) fn info(&self) -> FaultInfo {
         FAULTS.value_of(self.name()).0
     }
 

@@ -18,7 +18,7 @@ use kernel::settings::{Reader, Variation};
 use kernel::text::Text;
 
 use super::RegistryEntry;
-use crate::engine_builder::{Experiment, assemble_engine};
+use crate::engine_builder::{Experiment, ScheduledJob, assemble_engine};
 use crate::protocol_spec::RunnableSpec;
 use crate::syntax::fields::Fields;
 
@@ -124,6 +124,8 @@ pub(crate) trait AnySpec: Any + fmt::Debug + Send + Sync {
     fn last_payload(&mut self) -> Option<&mut Text>;
     /// Returns whether a client can wait for the response to the last parsed operation.
     fn has_response(&self) -> bool;
+    /// Returns the encoding of the first request of a job.
+    fn encode_request(&self, job: &ScheduledJob) -> Vec<u8>;
     /// Returns the operations that a search may add to the workload.
     fn sample_operations(&self) -> &'static [Variation];
     fn fault_assumptions(&self, nodes: u32) -> FaultAssumptions;
@@ -168,6 +170,10 @@ impl<R: RunnableSpec> AnySpec for TypedSpec<R> {
         last.is_some_and(|(correlate, request)| {
             correlate(&Observation::Requested(NodeId(0), request)) != Some(Correlation::Unsupported)
         })
+    }
+
+    fn encode_request(&self, job: &ScheduledJob) -> Vec<u8> {
+        kernel::wire::encode(&job.first_request::<R::Port>(&self.requests))
     }
 
     fn sample_operations(&self) -> &'static [Variation] {

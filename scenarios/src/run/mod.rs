@@ -38,10 +38,12 @@ use execute::cluster::RecordingOptions;
 pub use execute::cluster::keys_from_seed;
 pub(crate) use execute::cluster::{may_duplicate, property_assertions};
 pub use execute::{
-    Cause, Causes, FaultClass, MessageKey, Minimality, Occurrence, ProtocolPanic, TimeSeries,
-    is_simulating, real_time_engine, record_panic_location,
+    Cause, Causes, FaultClass, Interruption, MessageKey, Minimality, Occurrence, ProtocolPanic,
+    TimeSeries, is_simulating, real_time_engine, record_panic_location,
 };
-pub(crate) use execute::{CheckSelection, FaultSelection, Variation, Weakening, explore_engine};
+pub(crate) use execute::{
+    CheckSelection, FaultSelection, LiveRun, Variation, Weakening, explore_engine,
+};
 use execute::{Execution, Executor, Probes, RECORDED_FULL_MAX, RECORDED_MAX, execute};
 pub use jepsen::{jepsen_history, record_history};
 pub(crate) use judge::decide;

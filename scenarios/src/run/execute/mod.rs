@@ -2,6 +2,7 @@
 
 pub(super) mod cluster;
 mod continuation;
+mod live;
 mod panic;
 mod time_series;
 mod variation;
@@ -35,6 +36,8 @@ use cluster::{
     RecordingOptions, RecordingTarget, build_cluster, enable_recording, keys_from_seed,
     may_duplicate,
 };
+pub use live::Interruption;
+pub(crate) use live::LiveRun;
 pub(super) use panic::catch_panic;
 pub use panic::{ProtocolPanic, is_simulating, record_panic_location};
 use time_series::MetricSampler;

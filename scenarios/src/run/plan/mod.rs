@@ -27,6 +27,7 @@ pub(super) use faults::{FaultWording, PlannedFaults, plan_faults, sampler};
 pub(super) use network::{LatencyMode, has_uniform_latency, median};
 pub use partitions::PartitionLayout;
 pub use partitions::partition_layouts;
+pub(super) use payloads::Payloads;
 pub(crate) use {faults::with_sampled_nodes, identity::job_streams, network::percentile};
 
 /// A fault of the scenario and the number of times it fired.

@@ -4,13 +4,15 @@
 //! edit changes no earlier request.
 
 use std::collections::BTreeMap;
+use std::rc::Rc;
 
+use engine::sim::Job;
 use kernel::id::NodeId;
 use kernel::port_spec::PayloadScope;
 use kernel::text::Text;
 
 use crate::engine_builder::ScheduledJob;
-use crate::format::Scenario;
+use crate::format::{Scenario, WorkloadEntry};
 
 /// A set of payloads that an entry uses.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -22,22 +24,36 @@ enum Claim {
     AllNumbersOf(String),
 }
 
+/// The payloads that are in use.
+#[derive(Clone, Default)]
+pub(in crate::run) struct Payloads {
+    /// The nodes of each entry that makes a claim.
+    claims: BTreeMap<Claim, Vec<Rc<[NodeId]>>>,
+    last_suffixes: BTreeMap<String, u64>,
+}
+
 /// Sets the payload of each job that needs a suffix. The jobs are in the order of the scenario's workload.
 pub(super) fn make_unique(scenario: &Scenario, jobs: &mut [ScheduledJob]) {
-    let mut order: Vec<usize> = (0..jobs.len()).collect();
-    order.sort_by_key(|index| jobs[*index].job.at);
-    let mut claims: BTreeMap<Claim, Vec<usize>> = BTreeMap::new();
-    let mut last_suffixes: BTreeMap<&str, u64> = BTreeMap::new();
-    for index in order {
-        let (entry, job) = (&scenario.workload[index], &jobs[index].job);
-        let Some(written) = entry.payload.as_ref().filter(|_| !entry.repeats_payload) else {
-            continue;
-        };
+    let mut entries = Vec::from_iter(scenario.workload.iter().zip(jobs));
+    entries.sort_by_key(|(_, it)| it.job.at);
+    let mut payloads = Payloads::default();
+    for (entry, it) in entries {
+        it.payload = payloads.claim(scenario.protocol.entry.payload_scope, entry, &it.job);
+    }
+}
+
+impl Payloads {
+    /// Adds the entry that starts next. Returns the replacement for its payload, if it needs one.
+    pub(in crate::run) fn claim(
+        &mut self,
+        scope: PayloadScope,
+        entry: &WorkloadEntry,
+        job: &Job<usize>,
+    ) -> Option<Text> {
+        let written = entry.payload.as_ref().filter(|_| !entry.repeats_payload)?;
         let is_series = entry.is_numbered && (job.repeat.is_some() || job.nodes.len() > 1);
-        let is_rival = |other: &usize| {
-            scenario.protocol.entry.payload_scope == PayloadScope::Cluster
-                || overlap(&job.nodes, &jobs[*other].job.nodes)
-        };
+        let is_rival =
+            |nodes: &Rc<[NodeId]>| scope == PayloadScope::Cluster || overlap(&job.nodes, nodes);
         let mut payload = Text::from(written.unpadded());
         let own = loop {
             let first = if entry.repetition == 0 {
@@ -46,17 +62,17 @@ pub(super) fn make_unique(scenario: &Scenario, jobs: &mut [ScheduledJob]) {
                 payload.numbered(entry.repetition)
             };
             let (own, conflicts): (Vec<_>, Vec<_>) = claims_of(first.as_str(), is_series).unzip();
-            if !conflicts.iter().filter_map(|it| claims.get(it)).flatten().any(is_rival) {
+            if !conflicts.iter().filter_map(|it| self.claims.get(it)).flatten().any(is_rival) {
                 break own;
             }
-            let suffix = last_suffixes.entry(written.unpadded()).or_insert(1);
+            let suffix = self.last_suffixes.entry(written.unpadded().to_owned()).or_insert(1);
             *suffix += 1;
             payload = Text::from(format!("{} #{suffix}", written.unpadded()).as_str());
         };
-        own.into_iter().for_each(|claim| claims.entry(claim).or_default().push(index));
-        if payload.as_str() != written.unpadded() {
-            jobs[index].payload = Some(payload.padded_to(written.as_str().len()));
-        }
+        let nodes = Rc::from(&job.nodes[..]);
+        own.into_iter()
+            .for_each(|claim| self.claims.entry(claim).or_default().push(Rc::clone(&nodes)));
+        (payload.as_str() != written.unpadded()).then(|| payload.padded_to(written.as_str().len()))
     }
 }
 

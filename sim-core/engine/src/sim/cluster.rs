@@ -252,6 +252,9 @@ pub trait Cluster {
     /// Decodes a request and returns its slot and hash, or `None` if the bytes are malformed.
     fn decode_request(&mut self, bytes: &[u8]) -> Option<(u32, u64)>;
 
+    /// Appends the request of a job that has only one. Returns `false` if the bytes are malformed.
+    fn add_encoded_job(&mut self, bytes: &[u8]) -> bool;
+
     /// Creates request number `n` (counting from 0) of a job and returns its slot and hash.
     fn create_request(&mut self, job: u32, n: u64, seed: u64) -> (u32, u64);
 

@@ -214,6 +214,12 @@ impl<'s> EventLog<'s> {
         }
     }
 
+    /// Ensures that a fault has a counter.
+    pub(super) fn add_fault_counter(&mut self, fault: u32) {
+        let count = self.faults.len().max(fault as usize + 1);
+        self.faults.resize(count, FaultCount::default());
+    }
+
     /// Records that a fault has begun.
     pub(super) fn begin_fault(&mut self, fault: u32) {
         if let Some(count) = self.faults.get_mut(fault as usize) {

@@ -81,6 +81,12 @@ impl AnyEngine<'_> {
         self.cluster.format_layers(node)
     }
 
+    /// Returns whether a node is a member of the cluster and has not crashed.
+    #[must_use]
+    pub fn is_up(&self, node: NodeId) -> bool {
+        self.processes.is_up(node)
+    }
+
     /// Returns the summary of the topmost layer of a node that has one.
     #[must_use]
     pub fn state_summary(&self, node: NodeId) -> Option<StateSummary> {

@@ -377,6 +377,12 @@ impl<P: Node> Cluster for TypedCluster<'_, P> {
         })
     }
 
+    fn add_encoded_job(&mut self, bytes: &[u8]) -> bool {
+        let Some(request) = wire::decode(bytes) else { return false };
+        self.add_job(JobRequest { request, nth_request: |request, _| request.clone() });
+        true
+    }
+
     fn create_request(&mut self, job: u32, n: u64, seed: u64) -> (u32, u64) {
         let JobRequest { request, nth_request } = &self.jobs[job as usize];
         let mut request = match n {

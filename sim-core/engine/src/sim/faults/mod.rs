@@ -2,6 +2,7 @@
 
 mod apply;
 pub(crate) mod fault;
+mod inject;
 pub(crate) mod partition;
 mod triggers;
 

@@ -1,4 +1,7 @@
-//! Support for `cargo test`: searching a protocol for failures.
+//! Support for `cargo test`: searching a protocol for failures, and tests that control a run.
+
+mod simulate;
+mod simulation;
 
 use std::fmt;
 use std::panic::{set_hook, take_hook};
@@ -20,6 +23,8 @@ use crate::commands::explore::{ExploreArgs, explore_into};
 use crate::error::Error;
 use crate::exit::Exit;
 use crate::output::console::Console;
+pub use simulate::{ScenarioSource, simulate};
+pub use simulation::{Output, Simulation};
 
 /// A search for failures, like `stormglass check --chaos --fail-fast`, that runs inside a test.
 ///
@@ -185,12 +190,8 @@ impl Check {
     /// # Errors
     /// Fails if the scenario or an override is invalid, or if a file cannot be read or written.
     pub fn run(self) -> Result<CheckReport, CheckError> {
-        silence_protocol_panics();
-        // A console is `Copy`, so it cannot own its buffer. Only the empty buffer is leaked.
-        let buffer: &Mutex<String> = Box::leak(Box::default());
-        let out = Console::capturing(buffer);
         let (mut failures, mut searches) = (Vec::new(), Vec::new());
-        let result = match self.bounds {
+        let (exit, text) = capture(|out| match self.bounds {
             Some(bounds) => self.explore_args(bounds).and_then(|args| {
                 explore_into(out, &self.registry, Trust::Received, &args, &mut failures)
             }),
@@ -201,9 +202,7 @@ impl Check {
                 }
                 results.verdict
             }),
-        };
-        let exit = result.unwrap_or_else(|error| out.report(error));
-        let text = std::mem::take(&mut *buffer.lock().unwrap_or_else(PoisonError::into_inner));
+        });
         let verdict = match exit {
             Exit::Success => Verdict::Pass,
             Exit::Inconclusive => Verdict::Inconclusive,
@@ -240,6 +239,16 @@ impl Check {
             ..ExploreArgs::default()
         })
     }
+}
+
+/// Runs a command inside a test, and returns its exit status and its output.
+fn capture(command: impl FnOnce(Console) -> Result<Exit, Error>) -> (Exit, String) {
+    silence_protocol_panics();
+    // A console is `Copy`, so it cannot own its buffer. Only the empty buffer is leaked.
+    let buffer: &Mutex<String> = Box::leak(Box::default());
+    let out = Console::capturing(buffer);
+    let exit = command(out).unwrap_or_else(|error| out.report(error));
+    (exit, std::mem::take(&mut *buffer.lock().unwrap_or_else(PoisonError::into_inner)))
 }
 
 /// Prints a report, which `cargo test -- --nocapture` shows, and returns it.

@@ -1,0 +1,193 @@
+//! Runs a test for each seed, and judges its recordings.
+
+use std::fmt;
+use std::path::{Path, PathBuf};
+
+use kernel::port_spec::PortSpec;
+use kernel::time::format_instant;
+use scenarios::format::{Scenario, Sources, Trust};
+use scenarios::protocol_spec::{LinkRequirement, ProtocolSpec};
+use scenarios::registry::Registry;
+use scenarios::run::{Run, RunOptions, Verdict, evaluate};
+use scenarios::script::{Recording, ScriptFailure, Session, record};
+use scenarios::search::ScenarioLoader;
+use scenarios::storage::OutputPath;
+
+use super::{Simulation, capture};
+use crate::args::OverrideArgs;
+use crate::commands::check::CheckArgs;
+use crate::error::Error;
+use crate::exit::Exit;
+use crate::files::ScenarioFile;
+use crate::output::console::Console;
+use crate::output::run_report::NONDETERMINISM_CAUSES;
+use crate::plan::{PlannedRun, plan_runs, print_diagnostic, require_program};
+use crate::runner::run_without_saving;
+
+/// A scenario file with overrides. A path converts into one.
+#[derive(Clone, Debug)]
+#[must_use]
+pub struct ScenarioSource {
+    path: PathBuf,
+    overrides: OverrideArgs,
+    runs_dir: PathBuf,
+}
+
+impl ScenarioSource {
+    /// Refers to a scenario file. Cargo runs tests in the directory of their package.
+    pub fn new(path: impl AsRef<Path>) -> ScenarioSource {
+        ScenarioSource {
+            path: path.as_ref().into(),
+            overrides: OverrideArgs::default(),
+            runs_dir: "runs".into(),
+        }
+    }
+
+    /// Selects a variant of the scenario.
+    pub fn variant(mut self, name: &str) -> ScenarioSource {
+        self.overrides.variant = Some(name.to_owned());
+        self
+    }
+
+    /// Sets a field of the scenario to a value in RON, like `--set`: `set("nodes", 5)`.
+    pub fn set(mut self, path: &str, value: impl fmt::Display) -> ScenarioSource {
+        self.overrides.set.push(format!("{path}={value}"));
+        self
+    }
+
+    /// Saves the recording of a failure in this directory instead of `runs`.
+    pub fn output(mut self, directory: impl AsRef<Path>) -> ScenarioSource {
+        self.runs_dir = directory.as_ref().into();
+        self
+    }
+}
+
+impl<T: AsRef<Path>> From<T> for ScenarioSource {
+    fn from(path: T) -> ScenarioSource {
+        ScenarioSource::new(path)
+    }
+}
+
+/// Runs a test that controls a simulation of the protocol `P`, once for each seed.
+///
+/// The test's requests and faults are recorded as entries of the scenario. When the test returns, the run continues to `stop.at`. The scenario's
+/// assertions are then checked in a plain run of the recording, so every command can reproduce a violation.
+///
+/// # Panics
+/// Panics at the first seed for which the test panics or the recording fails. The message has the seed, the line, the virtual time and the
+/// path of the saved recording. Also panics if the scenario is invalid, if there are no seeds, or if more than 25% of the runs are inconclusive.
+#[track_caller]
+pub fn simulate<P: ProtocolSpec<Port: PortSpec, Links: LinkRequirement>>(
+    scenario: impl Into<ScenarioSource>,
+    seeds: impl IntoIterator<Item = u64>,
+    mut test: impl FnMut(&mut Simulation<'_, P>) + Send,
+) {
+    let (registry, source) = (Registry::new().with::<P>(), scenario.into());
+    let mut script = |session: &mut Session| test(&mut Simulation::new(session));
+    let (exit, report) =
+        capture(|out| run_script(out, &registry, &source, &mut seeds.into_iter(), &mut script));
+    assert!(exit == Exit::Success, "{report}");
+}
+
+fn run_script(
+    out: Console,
+    registry: &Registry,
+    source: &ScenarioSource,
+    seeds: &mut dyn Iterator<Item = u64>,
+    script: &mut (dyn FnMut(&mut Session) + Send),
+) -> Result<Exit, Error> {
+    let file = ScenarioFile::named(registry, Trust::Received, &source.path);
+    let (sources, planned) = plan_runs(out, registry, &[file], &source.overrides)?;
+    let [base] = &planned[..] else {
+        return Err(Error::usage("`simulate` needs exactly one scenario"));
+    };
+    require_program(&base.scenario)?;
+    let loader = base.loader(&sources, registry);
+    let (mut runs, mut inconclusive, mut first_inconclusive) = (0, 0, None);
+    for seed in seeds {
+        let scenario = with_seed(out, base, &sources, registry, seed)?;
+        let recording = record(loader, &scenario, &mut *script)
+            .map_err(|error| Error::usage(error.to_string()))?;
+        let run = evaluate(&recording.scenario, RunOptions::default());
+        if let Some(headline) = describe_failure(&recording, &run) {
+            return report(out, loader, source, &recording.scenario, &run, &headline);
+        }
+        runs += 1;
+        if run.verdict == Verdict::Inconclusive {
+            inconclusive += 1;
+            first_inconclusive.get_or_insert((recording.scenario, run));
+        }
+    }
+    match first_inconclusive.filter(|_| 100 * inconclusive > CheckArgs::MAX_INCONCLUSIVE * runs) {
+        Some((scenario, run)) => {
+            let headline = format!(
+                "{inconclusive} of {runs} runs were inconclusive, the first with seed {}",
+                scenario.seed
+            );
+            report(out, loader, source, &scenario, &run, &headline)
+        }
+        None if runs == 0 => Err(Error::usage("`simulate` needs at least one seed")),
+        None => Ok(Exit::Success),
+    }
+}
+
+fn with_seed(
+    out: Console,
+    base: &PlannedRun,
+    sources: &Sources,
+    registry: &Registry,
+    seed: u64,
+) -> Result<Scenario, Error> {
+    let mut sources = sources.clone();
+    base.with_seed(&mut sources, registry, seed).map(|it| it.scenario).map_err(|diagnostics| {
+        diagnostics.iter().for_each(|it| print_diagnostic(out, &sources, it));
+        Error::usage(format!("the scenario is invalid with seed {seed}"))
+    })
+}
+
+/// Returns the first line of the report, unless the test has passed or is inconclusive.
+fn describe_failure(recording: &Recording, run: &Run) -> Option<String> {
+    let seed = recording.scenario.seed;
+    match &recording.result {
+        Err(ScriptFailure { at, message, location }) => {
+            let location = location.as_ref().map(|it| format!(" ({it})")).unwrap_or_default();
+            Some(format!(
+                "the test failed with seed {seed} at {}{location}:\n{}",
+                format_instant(*at),
+                message.trim_end()
+            ))
+        }
+        Ok(fingerprint) if *fingerprint != run.fingerprint => Some(format!(
+            "with seed {seed}, the recording does not repeat the run of the test, so the protocol is nondeterministic\n{NONDETERMINISM_CAUSES}"
+        )),
+        Ok(_) if matches!(run.verdict, Verdict::Pass | Verdict::Inconclusive) => None,
+        Ok(_) => Some(format!("the run failed with seed {seed}")),
+    }
+}
+
+/// Saves a recording, and prints the report of its run unless that has nothing to add.
+fn report(
+    out: Console,
+    loader: ScenarioLoader<'_>,
+    source: &ScenarioSource,
+    scenario: &Scenario,
+    run: &Run,
+    headline: &str,
+) -> Result<Exit, Error> {
+    out.print(format_args!("{headline}\n\n"));
+    let directory = OutputPath::named(&source.runs_dir).join(&scenario.name);
+    directory.create_dir().map_err(Error::io)?;
+    let path = directory.join(format!("test-s{}-{:06x}.ron", scenario.seed, run.fingerprint >> 40));
+    let (name, text) = (path.display().to_string(), scenario.resolved_text_in(&directory));
+    path.write(&text).map_err(Error::io)?;
+    let mut sources = loader.sources.clone();
+    if let Some(saved) =
+        PlannedRun::from_text(&mut sources, &name, text, loader.trust, loader.registry)
+            .filter(|_| run.verdict != Verdict::Pass)
+    {
+        run_without_saving(out, &sources, &saved.scenario);
+        out.print("\n");
+    }
+    out.print(format_args!("recording  {name}\n"));
+    Ok(Exit::Violated)
+}

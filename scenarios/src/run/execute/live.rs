@@ -1,0 +1,196 @@
+//! A paused execution to which a caller adds requests and faults. It has no checkers.
+
+use std::collections::VecDeque;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+
+use engine::sim::AnyEngine;
+use kernel::id::NodeId;
+use kernel::protocol::StateSummary;
+use kernel::time::{Moment, SimDuration, SimTime};
+
+use super::panic::simulating;
+use super::{ProtocolPanic, Variation, build_engine, catch_panic, isolated};
+use crate::engine_builder::{RecordedObservation, ScheduledJob, SharedHistory};
+use crate::format::{Scenario, WorkloadEntry};
+use crate::run::plan::{self, Payloads};
+
+/// The reason why a paused run cannot continue.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum Interruption {
+    /// The run has reached `stop.at`, which is the given time.
+    #[error("the run ends at {0}; increase `stop.at`")]
+    Time(SimDuration),
+    /// The run has reached its limit of events or of memory.
+    #[error("the run has reached `stop.events` or `stop.memory`")]
+    Resources,
+    /// The protocol has panicked.
+    #[error("the protocol has panicked")]
+    Panicked,
+}
+
+pub(crate) struct LiveRun {
+    engine: Box<AnyEngine<'static>>,
+    history: SharedHistory,
+    /// The time up to which all events have been processed.
+    now: SimTime,
+    limit: SimTime,
+    has_panicked: bool,
+    payloads: Payloads,
+    /// The scenario's own jobs that are missing from `payloads`, in the order of their starts.
+    later_jobs: VecDeque<(WorkloadEntry, ScheduledJob)>,
+}
+
+impl LiveRun {
+    /// Passes a run whose nodes have booted to `driver`.
+    pub(crate) fn drive<T: Send>(
+        scenario: &Scenario,
+        driver: impl FnOnce(LiveRun) -> T + Send,
+    ) -> T {
+        isolated(scenario, || {
+            let history = SharedHistory::default();
+            let engine = build_engine(scenario, &Variation::default().unchecked(), |experiment| {
+                experiment.history = Some(history.clone());
+                // The driver can still wake an idle system.
+                experiment.setup.limits.stop_when_quiescent = false;
+            });
+            let mut jobs =
+                Vec::from_iter(scenario.workload.iter().cloned().zip(plan::workload(scenario)));
+            jobs.sort_by_key(|(_, it)| it.job.at);
+            let (now, limit) = (SimTime::ZERO, SimTime::ZERO.after(scenario.stop.at));
+            let mut run = LiveRun {
+                engine,
+                history,
+                now,
+                limit,
+                has_panicked: false,
+                payloads: Payloads::default(),
+                later_jobs: jobs.into(),
+            };
+            // The next call reports the interruption again.
+            let _ = run.run_until(now);
+            driver(run)
+        })
+    }
+
+    /// Calls a test, and catches its panic without printing it.
+    pub(crate) fn catch_failure(test: impl FnOnce()) -> Option<ProtocolPanic> {
+        let payload = simulating(|| catch_unwind(AssertUnwindSafe(test))).err()?;
+        Some(ProtocolPanic::from_payload(payload.as_ref(), Moment { at: SimTime::ZERO, event: 0 }))
+    }
+
+    pub(crate) const fn now(&self) -> SimTime {
+        self.now
+    }
+
+    pub(crate) const fn has_panicked(&self) -> bool {
+        self.has_panicked
+    }
+
+    pub(crate) fn is_up(&self, node: NodeId) -> bool {
+        self.engine.is_up(node)
+    }
+
+    pub(crate) fn summary(&self, node: NodeId) -> Option<StateSummary> {
+        self.is_up(node).then(|| self.engine.state_summary(node)).flatten()
+    }
+
+    pub(crate) fn take_observations(&mut self) -> Vec<RecordedObservation> {
+        self.history.take()
+    }
+
+    fn guarded<T>(
+        &mut self,
+        work: impl FnOnce(&mut AnyEngine<'static>) -> T,
+    ) -> Result<T, Interruption> {
+        let result =
+            (!self.has_panicked).then(|| catch_panic(&mut self.engine, work).ok()).flatten();
+        self.has_panicked = result.is_none();
+        result.ok_or(Interruption::Panicked)
+    }
+
+    fn out_of_time(&self) -> Interruption {
+        Interruption::Time(self.limit.since(SimTime::ZERO))
+    }
+
+    /// Processes all events up to and including the time `at`.
+    pub(crate) fn run_until(&mut self, at: SimTime) -> Result<(), Interruption> {
+        let target = at.min(self.limit);
+        let is_running = self.guarded(|engine| engine.run_until(target))?;
+        let reached = self.engine.position().at;
+        if !is_running && reached < self.limit {
+            self.now = self.now.max(reached);
+            return Err(Interruption::Resources);
+        }
+        self.now = target;
+        if at > self.limit { Err(self.out_of_time()) } else { Ok(()) }
+    }
+
+    /// Returns the time of the next event, unless the system is idle.
+    pub(crate) fn next_instant(&mut self) -> Option<SimTime> {
+        self.engine.next_at().filter(|_| !self.engine.is_quiescent())
+    }
+
+    /// Runs up to the first later instant without an event, and returns its time. An action has that instant to itself.
+    pub(crate) fn reserve_instant(&mut self) -> Result<SimDuration, Interruption> {
+        let next = self.now.after(SimDuration::from_nanos(1));
+        match self.guarded(|engine| engine.run_to_free_instant(next))? {
+            Some(at) => {
+                self.now = SimTime::from_nanos(at.as_nanos() - 1);
+                Ok(at.since(SimTime::ZERO))
+            }
+            None if self.engine.position().at.max(self.now) >= self.limit => {
+                Err(self.out_of_time())
+            }
+            None => Err(Interruption::Resources),
+        }
+    }
+
+    /// Schedules the only workload entry of `entry`. Returns `false` instead if the entry would change the payload of a later job.
+    pub(crate) fn add_request(&mut self, entry: &Scenario) -> bool {
+        let (scope, written) = (entry.protocol.entry.payload_scope, &entry.workload[0]);
+        let mut new =
+            plan::scheduled_jobs(entry).next().expect("the scenario should have an entry");
+        while self.later_jobs.front().is_some_and(|(_, it)| it.job.at <= new.job.at) {
+            let earlier = self.later_jobs.pop_front();
+            earlier
+                .iter()
+                .for_each(|(written, it)| _ = self.payloads.claim(scope, written, &it.job));
+        }
+        if !self.later_jobs.is_empty() {
+            let mut trial = self.payloads.clone();
+            trial.claim(scope, written, &new.job);
+            if self
+                .later_jobs
+                .iter()
+                .any(|(written, it)| trial.claim(scope, written, &it.job) != it.payload)
+            {
+                return false;
+            }
+        }
+        new.payload = self.payloads.claim(scope, written, &new.job);
+        let request = entry.protocol.spec.encode_request(&new);
+        for node in &new.job.nodes {
+            self.engine
+                .inject_request(new.job.at, *node, &request)
+                .expect("the parser should have validated the request");
+        }
+        true
+    }
+
+    /// Schedules the last fault of `scenario`, which starts at `at`. Returns its indices, of which each target has one.
+    pub(crate) fn add_fault(&mut self, scenario: &Scenario, at: SimDuration) -> Vec<u32> {
+        let planned = plan::plan_faults(scenario).list.into_iter();
+        let last = planned.filter(|it| it.number as usize + 1 == scenario.faults.len());
+        last.map(|fault| self.engine.inject_fault(at, fault)).collect()
+    }
+
+    pub(crate) fn end_fault(&mut self, indices: &[u32], at: SimDuration) {
+        indices.iter().for_each(|index| self.engine.end_injected_fault(at, *index));
+    }
+
+    /// Runs to the end of the scenario, and returns the fingerprint.
+    pub(crate) fn finish(mut self) -> u64 {
+        let outcome = self.guarded(AnyEngine::run);
+        outcome.unwrap_or_else(|_| self.engine.outcome_after_panic()).fingerprint
+    }
+}

@@ -1,0 +1,66 @@
+//! Requests and faults that a caller adds while a simulation is paused.
+//!
+//! The entries of a setup precede all other events of their instant, whereas an injected action follows them. The two orders
+//! agree if the action is alone in its instant, which [`AnyEngine::run_to_free_instant`] ensures.
+
+use kernel::id::NodeId;
+use kernel::time::{SimDuration, SimTime};
+
+use super::Phase;
+use super::fault::Fault;
+use crate::sim::engine::AnyEngine;
+use crate::sim::real_time::InputError;
+use crate::sim::workload::JobSchedule;
+
+impl AnyEngine<'_> {
+    /// Returns the first instant from `at` on at which no event is due, after processing all earlier events. Returns
+    /// `None` if the run reaches a limit first. The nodes must have booted.
+    ///
+    /// # Panics
+    /// Panics if the protocol panics.
+    pub fn run_to_free_instant(&mut self, at: SimTime) -> Option<SimTime> {
+        let mut at = at.as_nanos();
+        while at <= self.limits.max_time.as_nanos() && self.exceeded_limit().is_none() {
+            match self.scheduler.next_at() {
+                Some(next) if next <= at => at += u64::from(next == at),
+                _ => return Some(SimTime::from_nanos(at)),
+            }
+            self.step();
+        }
+        None
+    }
+
+    /// Appends a job that passes one encoded request to a node at the time `at`.
+    ///
+    /// # Errors
+    /// Fails if the node does not exist or the request cannot be decoded.
+    pub fn inject_request(
+        &mut self,
+        at: SimDuration,
+        node: NodeId,
+        request: &[u8],
+    ) -> Result<(), InputError> {
+        self.ensure_local(node)?;
+        if !self.cluster.add_encoded_job(request) {
+            return Err(InputError::Malformed);
+        }
+        self.add_job(JobSchedule { at, repeat: None, nodes: vec![node] });
+        Ok(())
+    }
+
+    /// Appends a fault whose trigger is the time `at`, and returns its index for [`AnyEngine::end_injected_fault`].
+    ///
+    /// The fault may share its counter with a network fault, so the counters of the outcome are not valid.
+    pub fn inject_fault(&mut self, at: SimDuration, fault: Fault) -> u32 {
+        let index = self.faults.indices().end;
+        self.event_log.add_fault_counter(fault.number);
+        self.faults.definitions.push(fault);
+        self.schedule_fault_phase(Phase::Begin(index), SimTime::ZERO.after(at));
+        index
+    }
+
+    /// Ends an injected fault. The checkers have taken it to be permanent, so their verdicts are not valid.
+    pub fn end_injected_fault(&mut self, at: SimDuration, index: u32) {
+        self.schedule_fault_phase(Phase::End(index), SimTime::ZERO.after(at));
+    }
+}
