@@ -9,8 +9,25 @@ use stormglass::testing::Check;
 const RUNS: u64 = 10_000;
 
 /// The search rarely finds `NoNonce`, and has never found `ForgetsView`.
-const VR_BUGS: [&str; 8] = ["StaleClientTable", "VotesWhileRecovering", "LongestLog", "CountsOldVote", "TransferTruncates", "PreparesInViewChange", "RepeatsStartView", "CountsAcks"];
-const ABD_BUGS: [&str; 7] = ["NoTieBreak", "NoWriteBack", "ReusesIds", "BackgroundRepair", "AcksBeforeSync", "ReusesTimestamp", "CountsResponses"];
+const VR_BUGS: [&str; 8] = [
+    "StaleClientTable",
+    "VotesWhileRecovering",
+    "LongestLog",
+    "CountsOldVote",
+    "TransferTruncates",
+    "PreparesInViewChange",
+    "RepeatsStartView",
+    "CountsAcks",
+];
+const ABD_BUGS: [&str; 7] = [
+    "NoTieBreak",
+    "NoWriteBack",
+    "ReusesIds",
+    "BackgroundRepair",
+    "AcksBeforeSync",
+    "ReusesTimestamp",
+    "CountsResponses",
+];
 
 fn vr() -> Check {
     Check::new::<Vr>("scenarios/vr.ron").seeds(RUNS)
@@ -23,9 +40,11 @@ fn abd() -> Check {
 /// Prints the first failing run of each search, and its time including the minimization.
 #[test]
 fn finds_the_planted_bugs() {
-    let searches = VR_BUGS.map(|bug| (bug, vr())).into_iter().chain(ABD_BUGS.map(|bug| (bug, abd())));
+    let searches =
+        VR_BUGS.map(|bug| (bug, vr())).into_iter().chain(ABD_BUGS.map(|bug| (bug, abd())));
     for (bug, check) in searches {
-        let (nodes, start) = (if matches!(bug, "CountsAcks" | "CountsResponses") { 5 } else { 3 }, Instant::now());
+        let (nodes, start) =
+            (if matches!(bug, "CountsAcks" | "CountsResponses") { 5 } else { 3 }, Instant::now());
         let report = check.set("nodes", nodes).set("protocol.bug", bug).assert_fails();
         println!("{bug}: run {} after {:.1?}", report.searches[0].runs, start.elapsed());
     }
@@ -42,5 +61,8 @@ fn correct_protocols_pass() {
         vr().set("nodes", nodes).assert_passes();
         abd().set("nodes", nodes).assert_passes();
     }
-    Check::new::<FloodSet>("scenarios/floodset.ron").set("protocol.rounds", 3).seeds(5_000).assert_passes();
+    Check::new::<FloodSet>("scenarios/floodset.ron")
+        .set("protocol.rounds", 3)
+        .seeds(5_000)
+        .assert_passes();
 }

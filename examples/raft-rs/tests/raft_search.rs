@@ -18,7 +18,7 @@ fn options_other_than_batching_pass() {
 #[test]
 fn sending_before_syncing_is_found() {
     let report = check("scenarios/cluster.ron").variant("planted-bug").assert_fails().text;
-    assert!(report.contains("writes that were not synced"), "{report}");
+    assert!(report.contains("triggered by a restart"), "{report}");
 }
 
 #[test]

@@ -56,6 +56,7 @@ impl Yrs {
 
 impl ProtocolSpec for Yrs {
     const INFO: ProtocolInfo = ProtocolInfo {
+        fault_model: FaultModel::CrashRecovery,
         warning_marks: &["gap"],
         ..ProtocolInfo::new("Yrs", "a replicated text from yrs 0.28")
     };
