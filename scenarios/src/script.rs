@@ -159,7 +159,7 @@ impl Session {
     /// Passes an operation in scenario syntax, such as `Append("x")`, to a node.
     ///
     /// # Errors
-    /// Fails if the operation is invalid, if a later entry of the workload has the same payload, or if the run has ended.
+    /// Fails if the operation is invalid, if the node accepts no requests, if a later entry of the workload has the same payload, or if the run has ended.
     pub fn request(&mut self, node: NodeId, operation: &str) -> Result<(), ScriptError> {
         let at = self.run.reserve_instant()?;
         let fields = vec![
@@ -169,11 +169,7 @@ impl Session {
         ];
         let entry = RonValue::Struct(String::new(), fields);
         let parsed = self.parse_entry("workload", entry.clone())?;
-        if !self.run.add_request(&parsed) {
-            return Err(ScriptError::Unsupported(
-                "a later entry of `workload` has the same payload; change one of them",
-            ));
-        }
+        self.run.add_request(&parsed).map_err(ScriptError::Unsupported)?;
         self.requests.push(entry);
         self.run_until(SimTime::ZERO.after(at))
     }
@@ -181,7 +177,7 @@ impl Session {
     /// Starts a fault in scenario syntax, such as `Crash(node: 1)`. Unless it has the field `for`, it lasts until [`Session::end`].
     ///
     /// # Errors
-    /// Fails if the fault is invalid, has its own start or must be known before the nodes boot, or if the run has ended.
+    /// Fails if the fault is invalid, has its own start, would have no effect or must be known before the nodes boot, or if the run has ended.
     pub fn inject(&mut self, fault: &str) -> Result<FaultHandle, ScriptError> {
         if ["at", "between", "when", "every"]
             .into_iter()
@@ -200,7 +196,11 @@ impl Session {
         }
         let index = self.scenario.faults.len();
         self.scenario.faults.push(FaultSpec { index, text: String::new(), ..parsed });
-        self.faults.push((index, self.run.add_fault(&self.scenario, at)));
+        let indices = self
+            .run
+            .add_fault(&self.scenario, at)
+            .inspect_err(|_| self.scenario.faults.truncate(index));
+        self.faults.push((index, indices.map_err(ScriptError::Unsupported)?));
         self.run_until(SimTime::ZERO.after(at))?;
         Ok(FaultHandle(self.faults.len() - 1))
     }

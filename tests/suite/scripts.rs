@@ -67,6 +67,7 @@ const SCENARIOS: &[(&str, &str)] = &[
         r#"protocol: EagerMulticast, links: Reliable, network: (latency: Uniform(min: "1ms", max: "5ms"), loss: 0.1, duplicate: 0.1), stop: (at: "3s")"#,
         r#"Multicast("m")"#,
     ),
+    (r#"protocol: Raft, stop: (at: "2s")"#, r#"Append("c")"#),
     (
         r#"protocol: QuorumRegister, network: (latency: Uniform(min: "1ms", max: "5ms")), stop: (at: "3s"),
         workload: [(clients: 2, until: "200ms", node: [0, 1], do: Write("w"))]"#,
@@ -102,8 +103,8 @@ fn act_at_random(
                     .replace('N', &node.to_string())
                     .replace('M', &((node + 1) % 5).to_string());
                 match session.inject(&format!("{kind}({fields}")) {
-                    // Some faults apply only to some protocols.
-                    Err(ScriptError::Invalid(_)) => continue,
+                    // Some faults apply only to some protocols, or to nodes that are up.
+                    Err(ScriptError::Invalid(_) | ScriptError::Unsupported(_)) => continue,
                     handle => open.extend(Some(handle?).filter(|_| can_end)),
                 }
                 injected.push(kind);
@@ -114,6 +115,8 @@ fn act_at_random(
             _ => session.request(NodeId(node), operation)?,
         }
     }
+    // A rejected action can process the flaps of an idle system, which a plain run reaches only if an entry follows.
+    session.request(NodeId(0), operation)?;
     Ok(injected)
 }
 
@@ -215,13 +218,18 @@ fn a_fault_that_ends_suspends_the_deadlines() {
 #[test]
 fn impossible_actions_fail_at_the_line_of_the_test() {
     type Script = fn(&mut Simulation<'_, RaftSpec>);
-    let cases: [(Script, &str); 11] = [
+    let cases: [(Script, &str); 13] = [
         (|sim| sim.request(NodeId(0), r#"Apend("x")"#), "Append"),
         (|sim| sim.request(NodeId(5), r#"Append("x")"#), "node 5"),
         (|sim| _ = sim.inject(r#"Crash(node: 0, at: "1s")"#), "starts at once"),
         (|sim| _ = sim.inject("Join(node: 0)"), "before the nodes boot"),
         (|sim| _ = sim.inject("Pause(node: 0)"), "`for`"),
         (|sim| _ = sim.inject("Crash(node: 0"), "error"),
+        (|sim| _ = [0; 2].map(|it| sim.crash(NodeId(it))), "would have no effect"),
+        (
+            |sim| _ = ["Crash(node: 0)", "Leave(node: [0, 1])"].map(|it| sim.inject(it)),
+            "only a node that is up",
+        ),
         (|sim| sim.run_for(ms(8_001)), "the run ends at 8s"),
         (|sim| sim.wait_until(ms(20), |_| false), "did not hold within 20ms"),
         (|sim| sim.wait_for_output(ms(20), |_, _| None), "no matching output"),
@@ -297,6 +305,22 @@ fn a_test_that_decides_nothing_does_not_pass() {
     let (message, _) =
         failure(|directory| simulate::<PaxosSettings>(source(directory, fields), [], |_| ()));
     assert!(message.contains("at least one seed"), "{message}");
+}
+
+#[test]
+fn a_goal_must_be_reached_with_some_seed() {
+    let test = |directory: &TempDir, proposing_run| {
+        let mut runs = 0..;
+        let fields = r#"protocol: Paxos, expect: ["sometimes ballot_started"]"#;
+        simulate::<PaxosSettings>(source(directory, fields), 1..=4, |sim| {
+            if runs.next() == Some(proposing_run) {
+                sim.request(NodeId(0), r#"Propose("x")"#);
+            }
+        });
+    };
+    test(&TempDir::new().unwrap(), 2);
+    let (message, _) = failure(|directory| test(directory, 4));
+    assert!(message.contains("no run had the expected result"), "{message}");
 }
 
 #[test]

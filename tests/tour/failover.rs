@@ -27,6 +27,7 @@ fn a_crashed_leader_catches_up() {
         sim.request(new, r#"Append("x")"#);
         let index = wait_for_commit(sim, new, "x");
 
+        sim.skip_outputs();
         sim.end(crash);
         assert_eq!(wait_for_commit(sim, old, "x"), index);
     });

@@ -1,16 +1,18 @@
 //! Runs a test for each seed, and judges its recordings.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::path::{Path, PathBuf};
 
+use engine::sim::StopReason;
 use kernel::port_spec::PortSpec;
 use kernel::time::format_instant;
-use scenarios::format::{Scenario, Sources, Trust};
+use scenarios::format::{AssertionClass, Scenario, Sources, Trust};
 use scenarios::protocol_spec::{LinkRequirement, ProtocolSpec};
 use scenarios::registry::Registry;
 use scenarios::run::{Run, RunOptions, Verdict, evaluate};
 use scenarios::script::{Recording, ScriptFailure, Session, record};
-use scenarios::search::ScenarioLoader;
+use scenarios::search::{ScenarioLoader, failure_verdict};
 use scenarios::storage::OutputPath;
 
 use super::{Simulation, capture};
@@ -76,6 +78,7 @@ impl<T: AsRef<Path>> From<T> for ScenarioSource {
 /// # Panics
 /// Panics at the first seed for which the test panics or the recording fails. The message has the seed, the line, the virtual time and the
 /// path of the saved recording. Also panics if the scenario is invalid, if there are no seeds, or if more than 25% of the runs are inconclusive.
+/// A `sometimes` goal or an expected violation must occur with at least one seed.
 #[track_caller]
 pub fn simulate<P: ProtocolSpec<Port: PortSpec, Links: LinkRequirement>>(
     scenario: impl Into<ScenarioSource>,
@@ -104,6 +107,8 @@ fn run_script(
     require_program(&base.scenario)?;
     let loader = base.loader(&sources, registry);
     let (mut runs, mut inconclusive, mut first_inconclusive) = (0, 0, None);
+    // Whether some run has met each `sometimes` goal and each expected violation.
+    let mut goals: BTreeMap<String, bool> = BTreeMap::new();
     for seed in seeds {
         let scenario = with_seed(out, base, &sources, registry, seed)?;
         let recording = record(loader, &scenario, &mut *script)
@@ -113,7 +118,14 @@ fn run_script(
             return report(out, loader, source, &recording.scenario, &run, &headline);
         }
         runs += 1;
-        if run.verdict == Verdict::Inconclusive {
+        for goal in run
+            .assertions
+            .iter()
+            .filter(|it| it.class == AssertionClass::Sometimes || it.expects_violation)
+        {
+            *goals.entry(goal.text.clone()).or_default() |= goal.is_as_expected();
+        }
+        if failure_verdict(&run) == Verdict::Inconclusive {
             inconclusive += 1;
             first_inconclusive.get_or_insert((recording.scenario, run));
         }
@@ -127,7 +139,13 @@ fn run_script(
             report(out, loader, source, &scenario, &run, &headline)
         }
         None if runs == 0 => Err(Error::usage("`simulate` needs at least one seed")),
-        None => Ok(Exit::Success),
+        None => match goals.into_iter().find(|(_, is_met)| !is_met) {
+            Some((goal, _)) => {
+                out.print(format_args!("no run had the expected result for `{goal}`\n"));
+                Ok(Exit::Inconclusive)
+            }
+            None => Ok(Exit::Success),
+        },
     }
 }
 
@@ -157,10 +175,17 @@ fn describe_failure(recording: &Recording, run: &Run) -> Option<String> {
                 message.trim_end()
             ))
         }
-        Ok(fingerprint) if *fingerprint != run.fingerprint => Some(format!(
-            "with seed {seed}, the recording does not repeat the run of the test, so the protocol is nondeterministic\n{NONDETERMINISM_CAUSES}"
-        )),
-        Ok(_) if matches!(run.verdict, Verdict::Pass | Verdict::Inconclusive) => None,
+        // Even if the run has no verdict, the rest of the test was skipped.
+        Ok(_) if run.panicked.is_some() => Some(format!("the run failed with seed {seed}")),
+        // Only the plain run has checkers, which count toward the memory limit.
+        Ok(fingerprint)
+            if *fingerprint != run.fingerprint && run.stop_reason != StopReason::Memory =>
+        {
+            Some(format!(
+                "with seed {seed}, the recording does not repeat the run of the test, so the protocol is nondeterministic\n{NONDETERMINISM_CAUSES}"
+            ))
+        }
+        Ok(_) if failure_verdict(run) != Verdict::Fail => None,
         Ok(_) => Some(format!("the run failed with seed {seed}")),
     }
 }

@@ -116,7 +116,7 @@ impl<'a, P: ProtocolSpec> Simulation<'a, P> {
 
     /// Returns the first value that `select` returns for an output, and waits for further outputs if necessary.
     ///
-    /// Earlier outputs count too, but each output is selected at most once.
+    /// Earlier outputs count too, unless they have been selected or [skipped](Simulation::skip_outputs).
     #[track_caller]
     pub fn wait_for_output<T>(
         &mut self,
@@ -139,6 +139,11 @@ impl<'a, P: ProtocolSpec> Simulation<'a, P> {
         value
     }
 
+    /// Makes [`Simulation::wait_for_output`] ignore all outputs so far.
+    pub fn skip_outputs(&mut self) {
+        self.unselected.clear();
+    }
+
     /// Passes an operation in scenario syntax, such as `Append("x")`, to a node. A node that is down misses it.
     ///
     /// As in a workload, a payload that was used before gets a suffix: `x #2`.
@@ -148,7 +153,7 @@ impl<'a, P: ProtocolSpec> Simulation<'a, P> {
     }
 
     /// Starts a fault in scenario syntax and without a start time, such as `Pause(node: 1, for: "2s")`. A fault without `for` lasts until
-    /// [`Simulation::end`].
+    /// [`Simulation::end`]. `Pause` requires `for`, and `Leave` and `Step` have no end.
     ///
     /// `Byzantine`, `Join`, `Churn`, `Eavesdrop`, `Skew`, `TimersFirst` and targets that depend on a mark are available only in the scenario.
     #[track_caller]

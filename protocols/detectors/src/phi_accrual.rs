@@ -75,7 +75,7 @@ pub struct Settings {
     #[setting(default = 8, range = 1..=MAX_PHI, vary = [6, 12])]
     pub phi: u32,
     /// Number of inter-arrival times in the sampling window.
-    #[setting(name = "window", default = 1000, range = 1..=MAX_WINDOW_SIZE, vary = [50, 100])]
+    #[setting(name = "window", default = 1000, range = 1..=MAX_WINDOW_SIZE, vary = [10, 100])]
     pub window_size: u32,
     /// Minimum number of samples before the estimate is used.
     #[setting(default = 3, range = 1..=MAX_WINDOW_SIZE, vary = [2, 10])]

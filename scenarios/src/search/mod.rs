@@ -132,7 +132,8 @@ impl ScenarioLoader<'_> {
 }
 
 /// Returns the verdict of a run, without its `sometimes` goals and expected violations.
-fn failure_verdict(run: &Run) -> Verdict {
+#[must_use]
+pub fn failure_verdict(run: &Run) -> Verdict {
     let is_goal =
         |it: &AssertionResult| it.class == AssertionClass::Sometimes || it.expects_violation;
     let mut results = run.assertions.iter().filter(|it| !is_goal(it));

@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
-use engine::sim::AnyEngine;
+use engine::sim::{Action, AnyEngine, Fault};
 use kernel::id::NodeId;
 use kernel::protocol::StateSummary;
 use kernel::time::{Moment, SimDuration, SimTime};
@@ -48,11 +48,13 @@ impl LiveRun {
     ) -> T {
         isolated(scenario, || {
             let history = SharedHistory::default();
-            let engine = build_engine(scenario, &Variation::default().unchecked(), |experiment| {
-                experiment.history = Some(history.clone());
-                // The driver can still wake an idle system.
-                experiment.setup.limits.stop_when_quiescent = false;
-            });
+            let mut engine =
+                build_engine(scenario, &Variation::default().unchecked(), |experiment| {
+                    experiment.history = Some(history.clone());
+                    // The driver can still wake an idle system.
+                    experiment.setup.limits.stop_when_quiescent = false;
+                });
+            engine.allow_injection();
             let mut jobs =
                 Vec::from_iter(scenario.workload.iter().cloned().zip(plan::workload(scenario)));
             jobs.sort_by_key(|(_, it)| it.job.at);
@@ -145,11 +147,14 @@ impl LiveRun {
         }
     }
 
-    /// Schedules the only workload entry of `entry`. Returns `false` instead if the entry would change the payload of a later job.
-    pub(crate) fn add_request(&mut self, entry: &Scenario) -> bool {
+    /// Schedules the only workload entry of `entry`. Fails with the reason if the recording would differ, or if no node gets the request.
+    pub(crate) fn add_request(&mut self, entry: &Scenario) -> Result<(), &'static str> {
         let (scope, written) = (entry.protocol.entry.payload_scope, &entry.workload[0]);
         let mut new =
             plan::scheduled_jobs(entry).next().expect("the scenario should have an entry");
+        if new.job.nodes.is_empty() {
+            return Err("this node accepts no requests; choose a client");
+        }
         while self.later_jobs.front().is_some_and(|(_, it)| it.job.at <= new.job.at) {
             let earlier = self.later_jobs.pop_front();
             earlier
@@ -164,7 +169,7 @@ impl LiveRun {
                 .iter()
                 .any(|(written, it)| trial.claim(scope, written, &it.job) != it.payload)
             {
-                return false;
+                return Err("a later entry of `workload` has the same payload; change one of them");
             }
         }
         new.payload = self.payloads.claim(scope, written, &new.job);
@@ -174,14 +179,35 @@ impl LiveRun {
                 .inject_request(new.job.at, *node, &request)
                 .expect("the parser should have validated the request");
         }
-        true
+        Ok(())
     }
 
-    /// Schedules the last fault of `scenario`, which starts at `at`. Returns its indices, of which each target has one.
-    pub(crate) fn add_fault(&mut self, scenario: &Scenario, at: SimDuration) -> Vec<u32> {
-        let planned = plan::plan_faults(scenario).list.into_iter();
-        let last = planned.filter(|it| it.number as usize + 1 == scenario.faults.len());
-        last.map(|fault| self.engine.inject_fault(at, fault)).collect()
+    /// Schedules the last fault of `scenario`, which starts at `at`. Returns its indices, of which each target has one. Fails with the
+    /// reason if the fault would have no effect.
+    pub(crate) fn add_fault(
+        &mut self,
+        scenario: &Scenario,
+        at: SimDuration,
+    ) -> Result<Vec<u32>, &'static str> {
+        let mut faults = plan::plan_faults(scenario).list;
+        faults.retain(|it| it.number as usize + 1 == scenario.faults.len());
+        let is_void = |fault: &Fault| match fault.action {
+            Action::Crash { node, .. } | Action::Pause { node, .. } | Action::Leave(node) => {
+                !self.is_up(node)
+            }
+            _ => false,
+        };
+        // In the recording, a `Leave` before a node's first `Join` would make the node an initial member.
+        if faults.iter().any(|it| matches!(it.action, Action::Leave(_)) && is_void(it)) {
+            return Err("only a node that is up can leave");
+        }
+        faults.retain(|it| !is_void(it));
+        if faults.is_empty() {
+            return Err(
+                "this fault would have no effect, because its nodes are down or exempt from faults",
+            );
+        }
+        Ok(faults.into_iter().map(|fault| self.engine.inject_fault(at, fault)).collect())
     }
 
     pub(crate) fn end_fault(&mut self, indices: &[u32], at: SimDuration) {

@@ -283,7 +283,7 @@ impl<'a> Rows<'a> {
                 &it.input,
                 &it.effects,
                 Vec::from_iter(it.changes.iter().map(|it| &it.0)),
-                it.label,
+                (it.label, self.steps.fault(it.position)),
             )
         });
         let mut counts: BTreeMap<_, usize> = BTreeMap::new();

@@ -13,6 +13,11 @@ use crate::sim::real_time::InputError;
 use crate::sim::workload::JobSchedule;
 
 impl AnyEngine<'_> {
+    /// Disables the optimizations that depend on knowing all faults. Call it before the nodes boot.
+    pub const fn allow_injection(&mut self) {
+        self.net.compact_unicasts = false;
+    }
+
     /// Returns the first instant from `at` on at which no event is due, after processing all earlier events. Returns
     /// `None` if the run reaches a limit first. The nodes must have booted.
     ///

@@ -55,7 +55,7 @@ pub(crate) struct NetworkState {
     only_delays: bool,
     /// Whether unicasts can be stored in compact form. Requires `only_delays`, no interleaving, and no fault that drops
     /// messages on arrival.
-    compact_unicasts: bool,
+    pub(super) compact_unicasts: bool,
     /// The size in bytes above which a message is fragmented, and takes no fast path.
     packet_capacity: u32,
 }
