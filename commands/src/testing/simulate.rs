@@ -1,4 +1,4 @@
-//! Runs a test for each seed, and judges its recordings.
+//! Runs a test for each seed, and checks its recordings.
 
 use std::collections::BTreeMap;
 use std::fmt;
