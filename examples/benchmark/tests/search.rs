@@ -1,5 +1,7 @@
 //! The default search finds the planted bugs from fault-free scenarios, and raises no false alarm.
 
+#![expect(clippy::disallowed_types, reason = "the benchmark prints the wall time of each search")]
+
 use std::time::Instant;
 
 use benchmark::{Abd, FloodSet, Vr};
