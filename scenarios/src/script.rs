@@ -2,7 +2,7 @@
 //!
 //! Four rules make a plain run of the recording equal to the scripted run:
 //!
-//! 1. Each action has a nanosecond of its own, in which no other event is due.
+//! 1. Each action takes effect in a nanosecond in which no other event is due.
 //! 2. Entries are only appended, so that no earlier entry changes its number or its draws.
 //! 3. The verdicts come from the plain run. The scripted run has no checkers, which would take an open fault to be permanent.
 //! 4. `stop.at` is the script's time limit. The run continues to it after the script, so that deadlines can expire.

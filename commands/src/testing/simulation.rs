@@ -32,7 +32,7 @@ pub struct Output<T> {
 /// other event is due.
 ///
 /// # Panics
-/// A method that cannot do what the test asks panics, which fails the test at the caller's line. That includes passing `stop.at`.
+/// Methods panic if an action is invalid, a wait times out or the run passes `stop.at`. The test then fails at the caller's line.
 pub struct Simulation<'a, P: ProtocolSpec> {
     session: &'a mut Session,
     outputs: Vec<Output<Ind<P::Port>>>,
