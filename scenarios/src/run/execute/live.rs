@@ -93,7 +93,7 @@ impl LiveRun {
     }
 
     pub(crate) fn summary(&self, node: NodeId) -> Option<StateSummary> {
-        self.is_up(node).then(|| self.engine.state_summary(node)).flatten()
+        self.engine.state_summary(node)
     }
 
     pub(crate) fn take_observations(&mut self) -> Vec<RecordedObservation> {
