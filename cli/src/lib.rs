@@ -106,7 +106,6 @@ pub mod determinism {
 #[cfg(feature = "external")]
 pub mod external {
     pub use builtin::external_registry as registry;
-    pub use external::{External, JsonPort, parse_node};
 }
 
 /// Support for `cargo test`: unit tests of one node, snapshots of traces, tests that control a run, and searches for failures.

@@ -23,6 +23,7 @@ use crate::commands::merge::MergeArgs;
 use crate::commands::new::NewCommand;
 use crate::commands::plot::PlotArgs;
 use crate::commands::run::RunArgs;
+use crate::commands::script::ScriptArgs;
 use crate::commands::sweep::SweepArgs;
 use crate::commands::trace::TraceArgs;
 use crate::commands::udp::UdpCommand;
@@ -363,6 +364,9 @@ See also:
     /// Create a scenario, a protocol crate or a Python node from a template
     #[command(subcommand)]
     New(NewCommand),
+    /// Run a test that another process controls through standard input and output
+    #[command(hide = true)]
+    Script(ScriptArgs),
     /// Print a completion script for a shell
     Completions {
         /// Target shell
@@ -381,6 +385,7 @@ pub fn parse_and_run(registry: &Registry) -> ! {
         let written = write_missing_documents(out, &cli.command, result.as_ref().err());
         result.and_then(|exit| written.map(|()| exit)).unwrap_or_else(|error| out.report(error))
     });
+    registry.clean_up();
     exit(code.code())
 }
 
@@ -450,7 +455,8 @@ fn run_command(
         Command::Sweep(args) => commands::sweep::sweep(out, registry, received, args),
         Command::Merge(args) => commands::merge::merge(out, args),
         Command::Plot(args) => commands::plot::plot(out, registry, received, args),
-        Command::Validate(args) => commands::validate::validate(out, registry, args),
+        Command::Validate(args) => commands::validate::validate(out, registry, received, args),
+        Command::Script(args) => commands::script::serve(registry, args),
         Command::Lsp => commands::lsp::serve(registry),
         Command::List(args) => commands::list::list(out, registry, args),
         Command::Explain(args) => commands::explain::explain(out, registry, args),
@@ -483,7 +489,11 @@ mod tests {
         let mut listed: Vec<&str> =
             COMMAND_GROUPS.iter().flat_map(|(_, names)| *names).copied().collect();
         let cli = Cli::command();
-        let mut all: Vec<&str> = cli.get_subcommands().map(clap::Command::get_name).collect();
+        let mut all: Vec<&str> = cli
+            .get_subcommands()
+            .filter(|it| !it.is_hide_set())
+            .map(clap::Command::get_name)
+            .collect();
         listed.sort();
         all.sort();
         assert_eq!(listed, all);

@@ -110,7 +110,7 @@ pub fn plan_runs_in_ci(
     let mut sources = registry.sources();
     let (mut planned, mut errors) = (Vec::new(), Vec::new());
     let overrides = register_overrides(&mut sources, override_args);
-    let mut reported = Vec::new();
+    let (mut reported, mut needs_consent) = (Vec::new(), None);
     for ScenarioFile { path, trust } in files {
         let text = match files::read_scenario(registry, path) {
             Ok(text) => text,
@@ -127,8 +127,12 @@ pub fn plan_runs_in_ci(
             let variant_source =
                 variant.as_ref().map(|name| sources.add("--variant", name.as_str()));
             let overrides = Overrides { variant: variant_source, ..overrides.clone() };
-            let ReadResult { scenario, variants, diagnostics } =
+            let ReadResult { scenario, variants, mut diagnostics, unloaded_files } =
                 read(sources, file, &overrides, registry.entries());
+            if !unloaded_files.is_empty() {
+                diagnostics.clear();
+                needs_consent = Some(path);
+            }
             for diagnostic in diagnostics {
                 // The same error appears in every variant of a file.
                 if !reported.contains(&diagnostic) {
@@ -159,6 +163,9 @@ pub fn plan_runs_in_ci(
                 load(&mut sources, Some(variant.name));
             }
         }
+    }
+    if let Some(path) = needs_consent {
+        return Err(consent_required(path.display()));
     }
     if !errors.is_empty() {
         ci.publish(out, &errors)?;
@@ -221,15 +228,20 @@ pub fn require_reproducible(scenario: &Scenario) -> Result<(), Error> {
     }
 }
 
+/// Returns the error for a scenario that needs a permit.
+pub fn consent_required(scenario: impl std::fmt::Display) -> Error {
+    Error::usage(format!(
+        "{scenario}: this scenario may come from someone else, and it would start a program; if you trust it, pass `--allow-programs`"
+    ))
+}
+
 /// Fails if the scenario has a program that it may not or cannot start. The program would not start without this check
 /// either, but the run would be inconclusive or look like a failure of the protocol.
 pub fn require_program(scenario: &Scenario) -> Result<(), Error> {
     if scenario.protocol.forbidden_program().is_some() {
-        return Err(Error::usage(format!(
-            "{}: this scenario may come from someone else, and it would start a program; if you trust it, pass \
-                `--allow-programs`\n  protocol: {}",
-            scenario.name, scenario.protocol_text
-        )));
+        let mut error = consent_required(&scenario.name);
+        error.message += &format!("\n  protocol: {}", scenario.protocol_text);
+        return Err(error);
     }
     let program = scenario.protocol.hosting.program.as_ref();
     program.map_or(Ok(()), |it| check_executable(&it.path, &it.directory))

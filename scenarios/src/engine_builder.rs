@@ -4,7 +4,9 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::hash::{Hash, Hasher};
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::rc::Rc;
+use std::sync::Arc;
 
 use base::byzantine::{Byzantine, ByzantineBehavior};
 use base::link::{AnyLink, Keyring, LinkConfig, Ttl};
@@ -18,6 +20,7 @@ use kernel::property::{
     ReportExemptions, RunEnd, Violation,
 };
 use kernel::protocol::{Node, Protocol};
+use kernel::protocol_spec::{HostingError, Terminal};
 use kernel::time::{SimDuration, SimTime};
 use kernel::wire;
 
@@ -52,6 +55,8 @@ pub struct Experiment {
     pub history: Option<SharedHistory>,
     /// Receives the [`RunEnd`] when the run finishes, but only if `history` is set.
     pub recorded_end: Rc<RefCell<Option<RunEnd>>>,
+    /// The terminal for the prints and the debugger of third-party code, if a user watches this execution.
+    pub terminal: Option<Arc<dyn Terminal>>,
 }
 
 /// A workload job.
@@ -216,13 +221,17 @@ pub(crate) fn assemble_engine<'s, R: RunnableSpec>(
     if experiment.may_duplicate {
         spec.expect_duplicates();
     }
+    if let Some(terminal) = experiment.terminal.take() {
+        spec.attach_terminal(terminal);
+    }
+    let properties = spec.properties();
     let behaviors = std::mem::take(&mut experiment.behaviors);
     let layers = move |node: NodeId| {
         let node_behaviors = behaviors.get(&node).cloned().unwrap_or_default();
         Byzantine::new(spec.clone().layers(node), node_behaviors)
     };
     let (links, keys) = (experiment.links, Rc::clone(&experiment.keys));
-    build_simulation(experiment, requests, move |node| {
+    build_simulation(experiment, requests, properties, move |node| {
         layers(node).over::<AnyLink<_, R::Links>>(match links {
             Links { link, flooding: None } => AnyLink::new(link, keys(node)),
             Links { link, flooding: Some(ttl) } => AnyLink::flooding(link, keys(node), ttl),
@@ -233,6 +242,7 @@ pub(crate) fn assemble_engine<'s, R: RunnableSpec>(
 fn build_simulation<'s, N: Node<Offers: PortSpec>>(
     experiment: Experiment,
     requests: &[Req<N::Offers>],
+    properties: Vec<PropertySpec<N::Offers>>,
     program: impl Fn(NodeId) -> N + 'static,
 ) -> Box<AnyEngine<'s>> {
     let Experiment { setup, jobs, monitor_config, instance, history, recorded_end, .. } =
@@ -257,7 +267,7 @@ fn build_simulation<'s, N: Node<Offers: PortSpec>>(
             nodes: job.nodes,
         });
     }
-    for monitor in monitor_config.monitors() {
+    for monitor in monitor_config.monitors(properties) {
         match monitor {
             Monitor::Port(property, within) => sim.watch(property, within),
             Monitor::Metrics(property) => sim.measure(property),
@@ -290,11 +300,13 @@ enum Monitor<'w, P: Port> {
 }
 
 impl MonitorConfig {
-    /// Returns the checkers in property order, followed by the observers for the requested metrics.
+    /// Returns the checkers in property order, followed by the observers for the requested metrics. `known` has the
+    /// properties that the protocol adds to those of its port.
     ///
     /// This function is compiled once per port, so it uses loops where iterator adapters would generate much more code.
-    fn monitors<P: PortSpec>(&self) -> Vec<Monitor<'_, P>> {
-        let (known, overlay) = (property_specs::<P>(), &self.overlay);
+    fn monitors<P: PortSpec>(&self, mut known: Vec<PropertySpec<P>>) -> Vec<Monitor<'_, P>> {
+        known.append(&mut property_specs());
+        let overlay = &self.overlay;
         let mut monitors = Vec::new();
         for RequestedProperty { name, within, scope } in &self.properties {
             monitors.push(match known.iter().find(|spec| spec.info.name == name) {
@@ -330,6 +342,7 @@ impl MonitorConfig {
     /// Checks the recorded history of a finished run.
     pub(crate) fn check_history<P: PortSpec>(
         &self,
+        properties: Vec<PropertySpec<P>>,
         observations: &[RecordedObservation],
         end: &RunEnd,
     ) -> Vec<PropertyVerdict> {
@@ -361,8 +374,18 @@ impl MonitorConfig {
             PropertyVerdict::from_property(&mut *property, &end)
         };
         let mut verdicts = Vec::new();
-        for monitor in self.monitors() {
-            verdicts.push(verdict(monitor));
+        for monitor in self.monitors(properties) {
+            let result = catch_unwind(AssertUnwindSafe(|| verdict(monitor)));
+            verdicts.push(result.unwrap_or_else(
+                |payload| match payload.downcast::<HostingError>() {
+                    Ok(error) => PropertyVerdict {
+                        result: CheckResult::Pending(error.0),
+                        violated_at: None,
+                        recovery_time: None,
+                    },
+                    Err(payload) => resume_unwind(payload),
+                },
+            ));
         }
         verdicts
     }
@@ -423,7 +446,10 @@ impl<P: Port> Property<P> for HistoryRecorder {
 
 impl EncodedObservation {
     /// Decodes the observation and passes it to `observe`. Returns `None` if the payload is invalid for the port `P`.
-    fn decode<P: Port, T>(&self, observe: impl FnOnce(&Observation<'_, P>) -> T) -> Option<T> {
+    pub(crate) fn decode<P: Port, T>(
+        &self,
+        observe: impl FnOnce(&Observation<'_, P>) -> T,
+    ) -> Option<T> {
         Some(match self {
             Self::Requested(node, bytes) => {
                 observe(&Observation::Requested(*node, &wire::decode(bytes)?))

@@ -84,6 +84,7 @@ fn crates_depend_only_on_lower_layers() {
     check("adapter/determinism", "kernel");
     check("adapter/rust", "kernel engine");
     check("adapter/external", "kernel base adapter supervisor");
+    check("adapter/python", "kernel");
     check("udp/runtime", "kernel engine base");
     check("udp/cluster", "kernel engine base scenarios udp");
     check("viz", "kernel engine stats");

@@ -112,7 +112,7 @@ fn act_at_random(
             2..=3 if !open.is_empty() => {
                 session.end(open.swap_remove(rng.random_range(0..open.len())))?
             }
-            _ => session.request(NodeId(node), operation)?,
+            _ => drop(session.request(NodeId(node), operation)?),
         }
     }
     // A rejected action can process the flaps of an idle system, which a plain run reaches only if an entry follows.
@@ -140,7 +140,7 @@ fn a_recording_repeats_the_scripted_run(seeds: u64) {
                 )
             };
             let recording =
-                record(loader, &scenario, script).expect("the recording should be valid");
+                record(loader, &scenario, None, script).expect("the recording should be valid");
             let text = recording.scenario.resolved_text();
             let plain = evaluate(&parse(registry, &text), RunOptions::default());
             assert_eq!(recording.result, Ok(plain.fingerprint), "{text}");

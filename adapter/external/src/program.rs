@@ -56,6 +56,7 @@ impl ProgramSettings {
             path: self.program.clone(),
             directory: self.directory.clone(),
             is_reproducible: self.mode.effective() != Mode::RealTime,
+            code_hash: None,
         }
     }
 

@@ -255,21 +255,19 @@ fn generated_node_runs_and_is_never_overwritten() {
     project.expect("new node ../relay", 2, &["not a valid"]);
 }
 
+/// `adapter/python/tests` has the other tests of Python nodes. This one needs no Python package.
 #[test]
-fn library_node_implements_a_standard_port() {
+fn python_paths_start_at_the_scenario_file() {
     if !has_python() {
         return;
     }
     let project = Project::with_python(&repository_file("commands/template/python/node.py"));
-    project.write("stormglass.py", &repository_file("adapter/external/python/stormglass.py"));
     let scenario = repository_file("commands/template/python/scenario.ron");
-    project.write("s.ron", &scenario.replace("\"python3\"", "\"./node\""));
+    project.write("s.ron", &scenario);
     project.expect("run s.ron --check-determinism", 0, &["PASS   3 of 3"]);
-    project.expect("run s.ron --variant bug", 1, &["✘ eventually agreement"]);
-    // Paths start at the scenario file, even in a copy that is saved elsewhere.
     fs::create_dir(project.path().join("other")).expect("the directory should be writable");
-    project.write("other/s.ron", &scenario.replace("\"python3\"", "\"./node\""));
-    project.expect("run other/s.ron", 2, &["cannot start `./node`"]);
+    project.write("other/s.ron", &scenario);
+    project.expect("run other/s.ron", 2, &["there is no Python file node.py"]);
     project.expect(
         r#"run other/s.ron --variant bug --set protocol.directory="..""#,
         1,
@@ -283,24 +281,29 @@ fn library_node_implements_a_standard_port() {
 }
 
 #[test]
-fn library_node_keeps_its_disk_and_fires_its_timers() {
+fn line_protocol_has_a_disk_and_deadlines() {
     if !has_python() {
         return;
     }
     let project = Project::with_python(
         r#"
-from stormglass import Node
-node = Node()
-@node.on("generate")
-def generate(message):
-    node.persist((node.disk or 0) + 1)
-    print("generated", node.disk)
-    node.after(0.1, lambda: 1 / 0).cancel()
-    node.after(0.2, lambda: node.reply(message, "generate_ok", id=node.disk))
-node.run()
+import json, sys
+def send(dest, **body):
+    print(json.dumps({"src": me, "dest": dest, "body": body}))
+for step in map(json.loads, sys.stdin):
+    message, wake = step["message"], None
+    if message is None:
+        send(request["src"], type="generate_ok", in_reply_to=request["body"]["msg_id"], id=count)
+    elif message["body"]["type"] == "init":
+        me, count = message["dest"], message["body"].get("disk", {}).get("count", 0)
+        send(message["src"], type="init_ok", in_reply_to=message["body"]["msg_id"])
+    else:
+        request, count, wake = message, count + 1, step["time"] + 200_000_000
+        send("disk", count=count)
+        print(json.dumps({"log": f"generated {count}"}))
+    print(json.dumps({"wake": wake}), flush=True)
 "#,
     );
-    project.write("stormglass.py", &repository_file("adapter/external/python/stormglass.py"));
     project.write_scenario("mode: Library", r#"Crash(node: 0, at: "1.5s", for: "0.1s")"#);
     project.expect("run s.ron", 0, &["3 IDs"]);
     project.expect(
@@ -309,11 +312,6 @@ node.run()
         &["2000.000  n0   log        generated 2", "2200.000  n0   deliver    ok 2"],
     );
     project.expect("run s.ron --set faults.0.disk=Lost", 1, &["and so did"]);
-    project.expect(
-        "run s.ron --set protocol.mode=Supervised",
-        5,
-        &["run it with `--mode library`"],
-    );
 }
 
 #[test]
@@ -336,11 +334,9 @@ fn bundle_starts_no_program_without_permission() {
     if !has_python() {
         return;
     }
-    let project =
-        Project::with_python("open('started', 'w')\nfrom stormglass import Node\nNode().run()");
-    project.write("stormglass.py", &repository_file("adapter/external/python/stormglass.py"));
+    let project = Project::with_python("open('started', 'w')");
     project.write_scenario("mode: Library", "");
-    project.expect("run s.ron", 5, &["no handler for the message type 'generate'"]);
+    project.expect("run s.ron", 5, &["exited"]);
     project.expect("export --to bundle -o b.zip", 0, &[]);
     let marker = project.path().join("started");
     fs::remove_file(&marker).unwrap();

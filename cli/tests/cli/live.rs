@@ -96,11 +96,20 @@ fn uses_only_the_files_and_programs_of_the_named_scenario() {
     });
     let server = Server::start(directory.path(), &own);
     assert!(server.call("run", &own, json!({}))["result"].is_string());
-    let program = MULTICAST.replace(
-        "BestEffortMulticast, links: Weaker(FairLoss)",
-        r#"ExternalMulticast(program: "sh", mode: Library)"#,
-    );
-    for (text, reason) in [(other, "other.txt"), (program, "cannot choose a program")] {
+    let program = MULTICAST
+        .replace(
+            "BestEffortMulticast, links: Weaker(FairLoss)",
+            r#"Maelstrom(workload: Echo, program: "sh", mode: Library)"#,
+        )
+        .replace(r#"Multicast("a")"#, "Echo")
+        .replace("eventually agreement within 1s", "always valid_responses");
+    let python =
+        MULTICAST.replace("BestEffortMulticast, links: Weaker(FairLoss)", r#"Python("node.py")"#);
+    for (text, reason) in [
+        (other, "other.txt"),
+        (program, "cannot choose a program"),
+        (python, "cannot choose a program"),
+    ] {
         for name in ["run", "search", "sweep", "state", "edit"] {
             let parameters = json!({ "protocols": [], "with_faults": true, "node": 0, "event": 1, "action": { "drop": { "send": 3 } } });
             let reply = server.call(name, &text, parameters);

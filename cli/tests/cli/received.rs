@@ -92,7 +92,7 @@ impl Project {
             self.path(name).display()
         );
         format!(
-            r#"ExternalMulticast(program: "sh", args: ["-c", {script:?}], directory: "/", mode: Library)"#
+            r#"Maelstrom(workload: Echo, program: "sh", args: ["-c", {script:?}], directory: "/", mode: Library)"#
         )
     }
 
@@ -103,9 +103,10 @@ impl Project {
 }
 
 fn scenario(protocol: &str) -> String {
+    let operation = if protocol.starts_with("Maelstrom") { "Echo" } else { r#"Multicast("x")"# };
     format!(
-        r#"(name: "s", nodes: 1, protocol: {protocol}, links: FairLoss, workload: [(at: "1ms", node: 0, do: Multicast("x"))],
-            expect: ["eventually validity within 20ms"], stop: (at: "50ms"))"#
+        r#"(name: "s", nodes: 2, protocol: {protocol}, links: FairLoss, workload: [(at: "1ms", node: 0, do: {operation})],
+            expect: ["requests < 1"], stop: (at: "50ms"))"#
     )
 }
 
@@ -144,7 +145,7 @@ fn a_received_program_starts_only_with_consent() {
     for (command, name) in [
         ("run own/s.ron", "run"),
         ("udp run own/s.ron", "udp"),
-        ("sweep own/s.ron -s nodes=1,2 --seeds 1", "sweep"),
+        ("sweep own/s.ron -s nodes=2,3 --seeds 1", "sweep"),
     ] {
         project.run(command);
         assert!(project.has_started("STARTED"), "{command}");
@@ -200,7 +201,7 @@ fn a_received_program_starts_only_with_consent() {
         "udp replay udp",
         "udp replay udp.zip",
         "udp collect udp",
-        &format!("sweep {unpacked} -s nodes=1 --seeds 1"),
+        &format!("sweep {unpacked} -s nodes=2 --seeds 1"),
     ] {
         let (output, _) = project.run(command);
         assert!(
@@ -219,16 +220,14 @@ fn a_saved_failure_never_supplies_the_protocol() {
     for (protocol, is_program) in
         [("EagerMulticast".to_owned(), false), (project.program("OWN"), true)]
     {
-        let own = scenario(&protocol)
-            .replace("FairLoss", "Assumed(Reliable)")
-            .replace("eventually validity within 20ms", "requests < 1");
+        let own = scenario(&protocol).replace("FairLoss", "Assumed(Reliable)");
         project.write("s.ron", &own);
         let _ = fs::remove_dir_all(project.path("s.failures"));
         project.expect("check s.ron --seeds 1", 1, "minimized");
         let (name, saved) = read_tree(&project.path("s.failures")).pop_first().unwrap();
         let (name, saved) =
             (format!("s.failures/{}", name.display()), String::from_utf8(saved.unwrap()).unwrap());
-        let replaced = own.replace(&protocol, &foreign);
+        let replaced = scenario(&foreign).replace("FairLoss", "Assumed(Reliable)");
         // A string must not turn the real protocol into a comment.
         let injected = own.replace(
             "name: \"",
@@ -239,9 +238,10 @@ fn a_saved_failure_never_supplies_the_protocol() {
             for consent in ["", " --allow-programs"] {
                 let (output, _) = project.run(&format!("check s.ron --seeds 1{consent}"));
                 assert!(!project.has_started("FOREIGN"), "{attack}");
-                // A file that only names another protocol runs against the user's.
+                // A file that only names another protocol runs against the user's, if that has the same operations.
+                let status = if is_program { "still fails" } else { "cannot be replayed" };
                 assert!(
-                    attack == &injected || output.contains(&format!("{name}   still fails")),
+                    attack == &injected || output.contains(&format!("{name}   {status}")),
                     "{attack}\n{output}"
                 );
             }

@@ -15,6 +15,7 @@ pub(crate) mod merge;
 pub(crate) mod new;
 pub(crate) mod plot;
 pub(crate) mod run;
+pub(crate) mod script;
 pub(crate) mod sweep;
 pub(crate) mod trace;
 pub(crate) mod udp;

@@ -40,7 +40,12 @@ pub enum MessageFormat {
 }
 
 /// Validates files and all their variants. The diagnostics are the result, so they go to standard output.
-pub fn validate(out: Console, registry: &Registry, args: &ValidateArgs) -> Result<Exit, Error> {
+pub fn validate(
+    out: Console,
+    registry: &Registry,
+    received: Trust,
+    args: &ValidateArgs,
+) -> Result<Exit, Error> {
     let paths = files::find_scenario_files(registry, Trust::Received, &args.files)?;
     if paths.is_empty() {
         return Err(files::nothing_to_check(&args.files));
@@ -57,7 +62,7 @@ pub fn validate(out: Console, registry: &Registry, args: &ValidateArgs) -> Resul
             Err(error) => return Err(error),
         };
         let mut sources = registry.sources();
-        let file = sources.add(path.display().to_string(), text);
+        let file = sources.add_with_trust(path.display().to_string(), text, received);
         for diagnostic in check(&sources, file, &Overrides::default(), registry.entries()) {
             match diagnostic.severity {
                 Severity::Error => errors += 1,

@@ -10,4 +10,5 @@ pub(crate) mod progress;
 pub(crate) mod reference;
 pub(crate) mod run_report;
 pub(crate) mod sweep_table;
+pub(crate) mod terminal;
 pub(crate) mod write;

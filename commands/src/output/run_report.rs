@@ -7,6 +7,7 @@ use std::time::Duration;
 use engine::sim::StopReason;
 use engine::trace::format_fingerprint;
 use scenarios::format::{LinkGuarantee, Scenario, Sources, format_size_rounded};
+use scenarios::registry::NodeKind;
 use scenarios::run::{AssertionResult, AssertionStatus, ExplanationStep, Run, Verdict};
 
 use crate::output::console::{Console, Style, sanitize};
@@ -70,6 +71,16 @@ pub const NONDETERMINISM_CAUSES: &str = "likely causes: `rand::rng()` or `thread
     (use `BTreeMap`), the system clock (use `fx.now`), static state, or threads; in a hosted library, `Hosting::interposed` \
     makes the first three deterministic (see docs/existing-code.md); an external program may read files, \
     sockets, thread IDs or CPU time (see docs/external-nodes.md)";
+
+/// Returns the hint that follows a report of nondeterminism, for the language of the nodes.
+pub fn nondeterminism_causes(scenario: &Scenario) -> &'static str {
+    match scenario.protocol.nodes {
+        NodeKind::Interpreted => {
+            "likely causes: `id()`, the order of a set of objects without `__hash__`, a global iterator, a file, or state in an installed package"
+        }
+        _ => NONDETERMINISM_CAUSES,
+    }
+}
 
 /// Returns the sign that precedes an assertion, and its style.
 pub const fn status_sign(status: AssertionStatus) -> (&'static str, Style) {
@@ -233,7 +244,7 @@ impl<'a> RunReport<'a> {
                     "    `--check-determinism --trace full` shows the first event that differs"
                 )?;
             }
-            writeln!(text, "    {NONDETERMINISM_CAUSES}")?;
+            writeln!(text, "    {}", nondeterminism_causes(self.scenario))?;
         }
         self.write_footer(text, out)
     }
@@ -529,7 +540,18 @@ impl<'a> RunReport<'a> {
         let (run, RunName { name, runs_flag }) = (self.run, self.run_name);
         if run.verdict != Verdict::Pass && !out.is_captured() {
             if run.is_explanation_abridged {
-                writeln!(text, "minimize   {} check --shrink {name}{runs_flag}", program_name())?;
+                let consent = self
+                    .scenario
+                    .protocol
+                    .hosting
+                    .program
+                    .as_ref()
+                    .map_or("", |_| " --allow-programs");
+                writeln!(
+                    text,
+                    "minimize   {} check --shrink {name}{runs_flag}{consent}",
+                    program_name()
+                )?;
             }
             if self.scenario.protocol.nodes.is_reproducible() && !self.reproduce_command.is_empty()
             {

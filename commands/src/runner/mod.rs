@@ -5,10 +5,12 @@ mod snapshot;
 
 use std::io;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::Instant;
 
 use clap::Args;
 use engine::trace::format_fingerprint;
+use kernel::protocol_spec::Terminal;
 use scenarios::format::{MetricUnit, Scenario, Sources, TraceLevel as Level, format_size};
 use scenarios::run::{Run, RunOptions, TooManyFaulty, Verdict};
 use scenarios::storage::json;
@@ -62,6 +64,9 @@ pub struct RunnerArgs {
     /// The metrics to print after each report
     #[arg(skip)]
     pub printed_metrics: Vec<String>,
+    /// The terminal for the prints and the debugger of third-party code
+    #[arg(skip)]
+    pub terminal: Option<Arc<dyn Terminal>>,
 }
 
 impl RunnerArgs {
@@ -78,6 +83,7 @@ impl RunnerArgs {
             runs_dir: dir.to_owned(),
             has_more_runs: false,
             printed_metrics: Vec::new(),
+            terminal: None,
         }
     }
 }
@@ -106,7 +112,8 @@ pub fn run_all(
         let scenario = &planned_run.scenario;
         progress.set_message(&scenario.name);
         let start_time = Instant::now();
-        let (mut run, trace) = run_with_trace(scenario, run_options(args), args);
+        let options = RunOptions { terminal: args.terminal.clone(), ..run_options(args) };
+        let (mut run, trace) = run_with_trace(scenario, options, args);
         let wall_time = start_time.elapsed();
         let strict = if args.strict { " --strict" } else { "" };
         let command_line = reproduce_command(planned_run, overrides, &args.runs_dir) + strict;

@@ -3,12 +3,13 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use scenarios::format::{Overrides, Scenario, Sources, Trust, read};
+use scenarios::format::{Overrides, ReadResult, Scenario, Sources, Trust, read};
 use scenarios::registry::Registry;
 use scenarios::storage::run_directory::RESOLVED;
 
 use crate::error::Error;
 use crate::files;
+use crate::plan::consent_required;
 
 /// Returns the run directory that contains `file`, resolving a symlink such as `latest`.
 pub fn containing_run_dir(root: &Path, file: &Path) -> PathBuf {
@@ -39,9 +40,12 @@ pub fn load_with_overrides(
     let mut sources = registry.sources();
     let file = sources.add_with_trust(path.display().to_string(), text, received);
     let overrides = overrides(&mut sources);
-    let scenario = read(&sources, file, &overrides, registry.entries()).scenario;
-    let message =
-        "cannot read this scenario (it may use a protocol that this build does not include)";
+    let ReadResult { scenario, unloaded_files, .. } =
+        read(&sources, file, &overrides, registry.entries());
+    if !unloaded_files.is_empty() {
+        return Err(consent_required(path.display()));
+    }
+    let message = "cannot read this scenario (it may use a protocol that this build does not include, or code that has changed)";
     let scenario =
         scenario.ok_or_else(|| Error::usage(format!("{}: {message}", path.display())))?;
     Ok((sources, scenario))

@@ -57,10 +57,11 @@ pub fn load_run(
     let result: Value = serde_json::from_str(&text).map_err(|error| Error::file(&path, error))?;
     let dir = containing_run_dir(root, &path);
     let scenario = load_scenario(registry, received, &dir.join(run_directory::RESOLVED));
-    let mut scenario = scenario.ok().map(|(_, scenario)| scenario);
+    let (mut scenario, unreadable) =
+        scenario.map_or_else(|error| (None, Some(error)), |(_, it)| (Some(it), None));
     let events = result["metrics"]["events"].as_u64().unwrap_or_default();
     scenario.iter_mut().for_each(|it| measure_plotted(it, plotted, events));
-    let refusal = scenario.as_ref().and_then(|it| require_program(it).err());
+    let refusal = scenario.as_ref().and_then(|it| require_program(it).err()).or(unreadable);
     // Unpacking a bundle has already reported this.
     if let Some(error) = refusal.as_ref().filter(|_| !is_bundle(Path::new(run))) {
         out.note(format_args!(

@@ -23,6 +23,7 @@ use crate::commands::explore::{ExploreArgs, explore_into};
 use crate::error::Error;
 use crate::exit::Exit;
 use crate::output::console::Console;
+pub(crate) use simulate::run_script;
 pub use simulate::{ScenarioSource, simulate};
 pub use simulation::{Output, Simulation};
 
@@ -242,7 +243,7 @@ impl Check {
 }
 
 /// Runs a command inside a test, and returns its exit status and its output.
-fn capture(command: impl FnOnce(Console) -> Result<Exit, Error>) -> (Exit, String) {
+pub(crate) fn capture(command: impl FnOnce(Console) -> Result<Exit, Error>) -> (Exit, String) {
     silence_protocol_panics();
     // A console is `Copy`, so it cannot own its buffer. Only the empty buffer is leaked.
     let buffer: &Mutex<String> = Box::leak(Box::default());

@@ -3,9 +3,11 @@
 use std::collections::BTreeMap;
 use std::fmt;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use engine::sim::StopReason;
 use kernel::port_spec::PortSpec;
+use kernel::protocol_spec::Terminal;
 use kernel::time::format_instant;
 use scenarios::format::{AssertionClass, Scenario, Sources, Trust};
 use scenarios::protocol_spec::{LinkRequirement, ProtocolSpec};
@@ -22,17 +24,22 @@ use crate::error::Error;
 use crate::exit::Exit;
 use crate::files::ScenarioFile;
 use crate::output::console::Console;
-use crate::output::run_report::NONDETERMINISM_CAUSES;
+use crate::output::run_report::nondeterminism_causes;
 use crate::plan::{PlannedRun, plan_runs, print_diagnostic, require_program};
 use crate::runner::run_without_saving;
+use crate::shell::{program_name, shell_quote};
 
 /// A scenario file with overrides. A path converts into one.
 #[derive(Clone, Debug)]
 #[must_use]
 pub struct ScenarioSource {
-    path: PathBuf,
-    overrides: OverrideArgs,
-    runs_dir: PathBuf,
+    pub(crate) path: PathBuf,
+    pub(crate) overrides: OverrideArgs,
+    pub(crate) runs_dir: PathBuf,
+    /// The terminal of the process that runs the script, if that is not this one.
+    pub(crate) terminal: Option<Arc<dyn Terminal>>,
+    /// The command that repeats the test if a seed is appended.
+    pub(crate) rerun: Option<String>,
 }
 
 impl ScenarioSource {
@@ -42,6 +49,8 @@ impl ScenarioSource {
             path: path.as_ref().into(),
             overrides: OverrideArgs::default(),
             runs_dir: "runs".into(),
+            terminal: None,
+            rerun: None,
         }
     }
 
@@ -92,7 +101,8 @@ pub fn simulate<P: ProtocolSpec<Port: PortSpec, Links: LinkRequirement>>(
     assert!(exit == Exit::Success, "{report}");
 }
 
-fn run_script(
+/// Runs a script for each seed, and prints the first failure.
+pub(crate) fn run_script(
     out: Console,
     registry: &Registry,
     source: &ScenarioSource,
@@ -111,11 +121,13 @@ fn run_script(
     let mut goals: BTreeMap<String, bool> = BTreeMap::new();
     for seed in seeds {
         let scenario = with_seed(out, base, &sources, registry, seed)?;
-        let recording = record(loader, &scenario, &mut *script)
+        let recording = record(loader, &scenario, source.terminal.clone(), &mut *script)
             .map_err(|error| Error::usage(error.to_string()))?;
         let run = evaluate(&recording.scenario, RunOptions::default());
         if let Some(headline) = describe_failure(&recording, &run) {
-            return report(out, loader, source, &recording.scenario, &run, &headline);
+            // A recording that a failed test has cut short is often inconclusive, which explains nothing.
+            let shows_run = run.panicked.is_some() || failure_verdict(&run) == Verdict::Fail;
+            return report(out, loader, source, &recording.scenario, shows_run, &run, &headline);
         }
         runs += 1;
         for goal in run
@@ -136,7 +148,7 @@ fn run_script(
                 "{inconclusive} of {runs} runs were inconclusive, the first with seed {}",
                 scenario.seed
             );
-            report(out, loader, source, &scenario, &run, &headline)
+            report(out, loader, source, &scenario, true, &run, &headline)
         }
         None if runs == 0 => Err(Error::usage("`simulate` needs at least one seed")),
         None => match goals.into_iter().find(|(_, is_met)| !is_met) {
@@ -182,7 +194,8 @@ fn describe_failure(recording: &Recording, run: &Run) -> Option<String> {
             if *fingerprint != run.fingerprint && run.stop_reason != StopReason::Memory =>
         {
             Some(format!(
-                "with seed {seed}, the recording does not repeat the run of the test, so the protocol is nondeterministic\n{NONDETERMINISM_CAUSES}"
+                "with seed {seed}, the recording does not repeat the run of the test, so the protocol is nondeterministic\n{}",
+                nondeterminism_causes(&recording.scenario)
             ))
         }
         Ok(_) if failure_verdict(run) != Verdict::Fail => None,
@@ -190,12 +203,13 @@ fn describe_failure(recording: &Recording, run: &Run) -> Option<String> {
     }
 }
 
-/// Saves a recording, and prints the report of its run unless that has nothing to add.
+/// Saves a recording, and prints the report of its run if `shows_run` is set.
 fn report(
     out: Console,
     loader: ScenarioLoader<'_>,
     source: &ScenarioSource,
     scenario: &Scenario,
+    shows_run: bool,
     run: &Run,
     headline: &str,
 ) -> Result<Exit, Error> {
@@ -208,11 +222,19 @@ fn report(
     let mut sources = loader.sources.clone();
     if let Some(saved) =
         PlannedRun::from_text(&mut sources, &name, text, loader.trust, loader.registry)
-            .filter(|_| run.verdict != Verdict::Pass)
+            .filter(|_| shows_run)
     {
         run_without_saving(out, &sources, &saved.scenario);
         out.print("\n");
     }
     out.print(format_args!("recording  {name}\n"));
+    // A Rust test's protocol is not in the `stormglass` command.
+    if source.terminal.is_some() {
+        let label = if shows_run { "reproduce" } else { "replay" };
+        out.print(format_args!("{label:11}{} run {}\n", program_name(), shell_quote(&name)));
+        if let Some(command) = &source.rerun {
+            out.print(format_args!("rerun      {command} {}\n", scenario.seed));
+        }
+    }
     Ok(Exit::Violated)
 }

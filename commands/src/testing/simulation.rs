@@ -6,14 +6,11 @@ use kernel::id::NodeId;
 use kernel::port::Ind;
 use kernel::protocol::StateSummary;
 use kernel::protocol_spec::ProtocolSpec;
-use kernel::random::{DrawKey, Purpose};
+
 use kernel::time::{SimDuration, SimTime};
 use kernel::wire;
 use scenarios::run::EncodedObservation;
 use scenarios::script::{FaultHandle, ScriptError, Session};
-
-/// The entity of the draws of [`Simulation::choose`]. Faults and workload entries use small numbers.
-const SCRIPT_ENTITY: u64 = u64::MAX;
 
 /// An output of a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -38,13 +35,11 @@ pub struct Simulation<'a, P: ProtocolSpec> {
     outputs: Vec<Output<Ind<P::Port>>>,
     /// The positions of the outputs that `wait_for_output` has not selected.
     unselected: Vec<usize>,
-    choices: u64,
 }
 
 impl<'a, P: ProtocolSpec> Simulation<'a, P> {
     pub(super) fn new(session: &'a mut Session) -> Self {
-        let mut simulation =
-            Simulation { session, outputs: Vec::new(), unselected: Vec::new(), choices: 0 };
+        let mut simulation = Simulation { session, outputs: Vec::new(), unselected: Vec::new() };
         simulation.act(|_| Ok(()));
         simulation
     }
@@ -72,6 +67,18 @@ impl<'a, P: ProtocolSpec> Simulation<'a, P> {
         self.session.summary(node)
     }
 
+    /// Returns the number of messages that a node has sent to other nodes, including those of its links.
+    #[must_use]
+    pub fn messages_from(&self, node: NodeId) -> u64 {
+        self.session.messages_from(node)
+    }
+
+    /// Returns the size of a node's state in bytes, as in the `memory` gauge. Returns `None` if the node is down or its state is opaque.
+    #[must_use]
+    pub fn state_size(&self, node: NodeId) -> Option<u64> {
+        self.session.state_size(node)
+    }
+
     /// Returns all outputs so far, oldest first.
     #[must_use]
     pub fn outputs(&self) -> &[Output<Ind<P::Port>>] {
@@ -83,10 +90,7 @@ impl<'a, P: ProtocolSpec> Simulation<'a, P> {
     pub fn choose<T>(&mut self, items: impl IntoIterator<Item = T>) -> T {
         let mut items = Vec::from_iter(items);
         assert!(!items.is_empty(), "`choose` needs at least one item");
-        let draws = DrawKey::new(self.session.scenario().seed, Purpose::Selection)
-            .at(SCRIPT_ENTITY, self.choices);
-        self.choices += 1;
-        items.swap_remove(usize::try_from(draws.below(0, items.len() as u64)).unwrap_or_default())
+        items.swap_remove(self.session.choose(items.len()))
     }
 
     /// Lets time pass.

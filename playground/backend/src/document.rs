@@ -14,6 +14,8 @@ use crate::{Backend, Outcome};
 /// The largest cluster that the page can draw without becoming unresponsive.
 const NODES_MAX: u32 = 5_000;
 
+const NEEDS_PERMIT: &str = "the page cannot choose a program or its settings; change `protocol` in the file of `view --live`";
+
 /// The contents of the editor.
 #[derive(Clone, Deserialize)]
 pub(crate) struct Document {
@@ -59,10 +61,13 @@ impl Backend<'_> {
     /// Returns the scenario if it is valid and may run.
     pub(crate) fn load(&self, document: &Document) -> Outcome<(Sources, Scenario)> {
         let (sources, _, result) = self.read(document);
+        if !result.unloaded_files.is_empty() {
+            return Err(self.load_error.clone().unwrap_or(NEEDS_PERMIT.to_owned()));
+        }
         let mut scenario = result.scenario.ok_or_else(|| first_error(&result.diagnostics))?;
         self.opened.iter().for_each(|it| scenario.inherit_permit(it));
         if scenario.protocol.forbidden_program().is_some() {
-            return Err("the page cannot choose a program or its settings; change `protocol` in the file of `view --live`".to_owned());
+            return Err(NEEDS_PERMIT.to_owned());
         }
         if !scenario.protocol.nodes.is_reproducible() {
             return Err(format!("this program runs in real time; use `{} run`", self.command));

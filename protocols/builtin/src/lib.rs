@@ -2,12 +2,8 @@
 
 #![forbid(unsafe_code)]
 
-#[cfg(all(feature = "external", feature = "consensus"))]
-mod json_consensus;
-#[cfg(all(feature = "external", feature = "multicast"))]
-mod json_multicast;
-#[cfg(all(feature = "external", feature = "replication"))]
-mod json_register;
+#[cfg(feature = "external")]
+mod python_ports;
 
 use std::sync::LazyLock;
 
@@ -109,16 +105,11 @@ fn registry() -> Registry {
 #[must_use]
 #[inline(never)]
 pub fn external_registry() -> Registry {
-    let registry = Registry::new()
+    Registry::new()
         .with::<external::maelstrom::MaelstromSettings>()
-        .with::<external::ServersSettings>();
-    #[cfg(feature = "multicast")]
-    let registry = registry.with::<external::External<json_multicast::JsonMulticast>>();
-    #[cfg(feature = "consensus")]
-    let registry = registry.with::<external::External<json_consensus::JsonConsensus>>();
-    #[cfg(feature = "replication")]
-    let registry = registry.with::<external::External<json_register::JsonRegister>>();
-    registry
+        .with::<external::ServersSettings>()
+        .with_selector::<python::Python<python::OpenPort>>(python_ports::select)
+        .with_cleanup(python::stop_interpreters)
 }
 
 /// The enabled families.

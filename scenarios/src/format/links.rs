@@ -336,6 +336,7 @@ pub(super) fn parse_links(
     }
     if let (LinkSpec::Weaker(layer), false) = (links, f.is_describing())
         && parsed.is_some()
+        && protocol.is_some()
         && layer.guarantee().implies(required)
     {
         let title = format!("{} links are not weaker than the protocol requires", layer.name());

@@ -253,7 +253,7 @@ fn parse_protocol(f: &mut Fields<'_>, registry: &[RegistryEntry]) -> Option<Conf
     let protocol = Constructor::new(names, Some(&PROTOCOLS), |f| {
         let mut entries = registry.iter();
         let entry = entries.find(|entry| entry.info.name == f.name())?;
-        let mut protocol = entry.read(f);
+        let mut protocol = entry.read(f)?;
         if f.is_describing() {
             parse_operation(f, &mut protocol);
         }

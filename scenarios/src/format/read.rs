@@ -3,6 +3,8 @@
 mod overrides;
 mod variants;
 
+use std::path::PathBuf;
+
 use kernel::protocol_spec::Trust;
 
 use super::entry::RegistryEntry;
@@ -36,6 +38,8 @@ pub struct ReadResult {
     pub variants: Vec<Variant>,
     /// Errors and warnings, sorted by source location.
     pub diagnostics: Vec<Diagnostic>,
+    /// The files of code that the protocol could not load without a permit. If there are any, there is no scenario.
+    pub unloaded_files: Vec<PathBuf>,
 }
 
 /// Reads `file` with `overrides` applied. Returns the scenario if it is valid, and all diagnostics.
@@ -190,7 +194,12 @@ fn read_variant(
     let mut diagnostics: Vec<Diagnostic> =
         diagnostics.map(|diagnostic| suggest_set_flag(sources, overrides, diagnostic)).collect();
     diagnostics.sort_by_key(|diagnostic| diagnostic.span);
-    ReadResult { scenario: scenario.filter(|_| has_no_errors(&diagnostics)), variants, diagnostics }
+    ReadResult {
+        scenario: scenario.filter(|_| has_no_errors(&diagnostics)),
+        variants,
+        diagnostics,
+        unloaded_files: cx.unloaded_files.into_inner(),
+    }
 }
 
 /// Reports the faults that the protocol does not support.

@@ -223,10 +223,12 @@ impl Scenario {
     }
 
     /// Returns a string that identifies the inputs of a run. It is the resolved scenario, with each file name replaced
-    /// by a hash of the file's content.
+    /// by a hash of the file's content, and with the hash of the protocol's code if that is loaded at run time.
     #[must_use]
     pub fn identity(&self) -> String {
-        self.tree().map_file_names(&FileReference::content_hash).to_file_text()
+        let text = self.tree().map_file_names(&FileReference::content_hash).to_file_text();
+        let code_hash = self.protocol.hosting.program.as_ref().and_then(|it| it.code_hash);
+        text + &code_hash.map(|it| format!("// code {it:016x}\n")).unwrap_or_default()
     }
 
     /// Sets the seed as if it had been given in the file.

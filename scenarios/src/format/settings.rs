@@ -1,9 +1,11 @@
 //! Parses the parameters that `#[derive(Settings)]` declares, by mapping their metadata to forms.
 
+use std::path::PathBuf;
 use std::str::FromStr;
 use std::sync::{Mutex, PoisonError};
 
 use kernel::id::NodeId;
+use kernel::protocol_spec::Permit;
 use kernel::random::Probability;
 use kernel::settings::metadata::{Choices, Kind, Parameter, ParameterType, Value};
 use kernel::settings::{ErrorKind, Location, Named, Reader, SettingError, Span, SpannedText};
@@ -12,9 +14,10 @@ use kernel::text::Text;
 use super::delay::delay_distribution;
 use super::nodes::{NodeSet, node, nodes};
 use crate::syntax::diagnostic::{Code, Diagnostic};
-use crate::syntax::fields::{FieldContext, FieldType, Fields};
+use crate::syntax::fields::{FieldContext, FieldType, Fields, StructBody};
 use crate::syntax::file_form::directory;
 use crate::syntax::forms::{Constructor, Form, Leaf, Map, list, structure};
+use crate::syntax::json::json;
 use crate::syntax::message_text::closest_match;
 use crate::syntax::overrides::Node;
 use crate::syntax::raw::{Origin, RawRon};
@@ -53,6 +56,7 @@ impl Reader for Fields<'_> {
                 };
                 field.form(form.spanned(), |(span, text)| Value::new(spanned_text(span, &text)))
             }
+            Kind::Json { is_number } => field.form(json(*is_number), Value::new),
             Kind::Choice(choices) => {
                 let index = |name: &str| choices.options.iter().position(|option| option.0 == name);
                 let mut names = parameter.only.to_vec();
@@ -98,6 +102,30 @@ impl Reader for Fields<'_> {
         self.shorthand();
     }
 
+    fn has_positional_arguments(&self) -> bool {
+        matches!(&self.shape, StructBody::Positional(items) if !items.is_empty())
+    }
+
+    fn skip_remaining(&mut self) {
+        (self.shape, self.overrides) = (StructBody::Named(Vec::new()), Vec::new());
+    }
+
+    fn request_permit(&self, files: &[PathBuf]) -> Option<Permit> {
+        let permit = self.cx.trust().permit();
+        if permit.is_none() {
+            self.cx.unloaded_files.borrow_mut().extend_from_slice(files);
+            let title =
+                "the protocol's code was not loaded, so operations and assertions were not checked";
+            let diagnostic = Diagnostic::warning(Code::W203, self.opening_span, title);
+            self.report(
+                diagnostic
+                    .label("loading would run the code")
+                    .note("if you trust it, pass `--allow-programs`"),
+            );
+        }
+        permit
+    }
+
     fn report_error(&self, error: SettingError) {
         let code = match error.kind {
             ErrorKind::Unsupported => Code::S101,
@@ -113,6 +141,7 @@ impl Reader for Fields<'_> {
         if let Some(help) = error.help {
             diagnostic = diagnostic.help(help, Vec::new());
         }
+        diagnostic.notes.extend(error.notes);
         self.report(diagnostic.label(error.label));
     }
 

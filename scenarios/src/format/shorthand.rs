@@ -24,7 +24,7 @@ pub(super) fn parse_shorthand(
             // Diagnostics refer to the documentation of the protocol's parameter.
             let path = f.child_path(&format!("protocol.{}", entry.info.name));
             let path = std::mem::replace(&mut f.path, path);
-            found = Some((field, entry.read(f)));
+            found = entry.read(f).map(|it| (field, it));
             f.path = path;
         }
     }

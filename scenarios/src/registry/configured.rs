@@ -4,12 +4,12 @@ use std::any::Any;
 use std::fmt;
 use std::sync::Arc;
 
-use engine::sim::AnyEngine;
+use engine::sim::{AnyEngine, PropertyVerdict};
 use kernel::id::NodeId;
 use kernel::port::Req;
 use kernel::port_spec::Correlation;
 use kernel::port_spec::PortSpec;
-use kernel::property::Observation;
+use kernel::property::{Observation, RunEnd};
 use kernel::protocol_spec::{
     ExternalProgram, FaultAssumptions, Hosting, Instrumentation, Permit, ProtocolSpec, Roles,
 };
@@ -18,8 +18,11 @@ use kernel::settings::{Reader, Variation};
 use kernel::text::Text;
 
 use super::RegistryEntry;
-use crate::engine_builder::{Experiment, ScheduledJob, assemble_engine};
-use crate::protocol_spec::RunnableSpec;
+use super::entry::property_infos;
+use crate::engine_builder::{
+    Experiment, MonitorConfig, RecordedObservation, ScheduledJob, assemble_engine,
+};
+use crate::protocol_spec::{LinkRequirement, RunnableSpec};
 use crate::syntax::fields::Fields;
 
 /// The kind of code in the nodes. Each tool converts it into its own policy, in one table.
@@ -27,6 +30,8 @@ use crate::syntax::fields::Fields;
 pub enum NodeKind {
     /// State machines whose states can be copied and compared.
     Native,
+    /// Objects in an interpreter, whose states can also be copied and compared.
+    Interpreted,
     /// Third-party state machines in this process.
     Hosted,
     /// Processes that exchange their messages through the simulator.
@@ -42,10 +47,17 @@ impl NodeKind {
         match &hosting.program {
             Some(program) if !program.is_reproducible => NodeKind::RealTime,
             _ if entry.info.is_black_box => NodeKind::BlackBox,
+            Some(_) if !entry.is_opaque => NodeKind::Interpreted,
             Some(_) => NodeKind::Program,
             None if entry.is_opaque => NodeKind::Hosted,
             None => NodeKind::Native,
         }
+    }
+
+    /// Returns whether the state of a node can be copied, compared and measured.
+    #[must_use]
+    pub const fn has_comparable_states(self) -> bool {
+        matches!(self, NodeKind::Native | NodeKind::Interpreted)
     }
 
     /// Returns whether two runs with the same seed are expected to be identical.
@@ -73,8 +85,21 @@ pub struct ConfiguredProtocol {
 }
 
 impl ConfiguredProtocol {
-    pub(super) fn new<R: RunnableSpec>(entry: RegistryEntry, reader: &mut dyn Reader) -> Self {
-        let spec = R::read(reader);
+    /// Configures a protocol that a [selector](super::Registry::with_selector) has chosen. Conflicts between the names that it
+    /// declares are reported to `reader`.
+    pub fn select<R: ProtocolSpec<Port: PortSpec, Links: LinkRequirement>>(
+        spec: R,
+        reader: &dyn Reader,
+    ) -> Self {
+        ConfiguredProtocol::new(RegistryEntry::new::<R>(), spec, reader)
+    }
+
+    pub(super) fn new<R: RunnableSpec>(
+        mut entry: RegistryEntry,
+        spec: R,
+        reader: &dyn Reader,
+    ) -> Self {
+        entry.declare(spec.declarations(), &property_infos(&spec.properties()), reader);
         let hosting = spec.hosting();
         ConfiguredProtocol {
             nodes: NodeKind::of(&entry, &hosting),
@@ -100,6 +125,17 @@ impl ConfiguredProtocol {
     pub(crate) fn grant(&mut self, permit: Permit) {
         self.permit = Some(permit);
         self.spec.grant(permit);
+    }
+
+    /// Checks a recorded history. Returns a verdict for each property, followed by one for each metric.
+    #[must_use]
+    pub fn check_history(
+        &self,
+        monitors: &MonitorConfig,
+        history: &[RecordedObservation],
+        end: &RunEnd,
+    ) -> Vec<PropertyVerdict> {
+        self.spec.check_history(monitors, history, end)
     }
 
     /// Returns the settings if the protocol is `R`.
@@ -133,6 +169,13 @@ pub(crate) trait AnySpec: Any + fmt::Debug + Send + Sync {
     /// Describes the capacities that [`Experiment::doubled_capacity`] can select.
     fn capacities(&self) -> Vec<String>;
     fn build_engine<'s>(&self, experiment: Experiment) -> Box<AnyEngine<'s>>;
+    fn check_history(
+        &self,
+        monitors: &MonitorConfig,
+        history: &[RecordedObservation],
+        end: &RunEnd,
+    ) -> Vec<PropertyVerdict>;
+
     fn clone_box(&self) -> Box<dyn AnySpec>;
 }
 
@@ -150,11 +193,13 @@ struct TypedSpec<R: ProtocolSpec> {
 
 impl<R: RunnableSpec> AnySpec for TypedSpec<R> {
     fn read_operation(&mut self, index: usize, operation: &mut Fields<'_>) {
-        let value = match <R::Port as PortSpec>::Operation::KIND {
-            Kind::Variants(_, read) => read(operation),
-            _ => Value::new(index),
-        };
-        let request = R::Port::request(ParameterType::from_value(value));
+        let request = self.spec.read_request(operation).unwrap_or_else(|| {
+            let value = match <R::Port as PortSpec>::Operation::KIND {
+                Kind::Variants(_, read) => read(operation),
+                _ => Value::new(index),
+            };
+            R::Port::request(ParameterType::from_value(value))
+        });
         if !operation.is_describing() {
             self.spec.check(operation, &request);
         }
@@ -193,6 +238,15 @@ impl<R: RunnableSpec> AnySpec for TypedSpec<R> {
         let doubled =
             experiment.doubled_capacity.map(|it| self.spec.doubled_capacities().swap_remove(it).1);
         assemble_engine(doubled.as_ref().unwrap_or(&self.spec), &self.requests, experiment)
+    }
+
+    fn check_history(
+        &self,
+        monitors: &MonitorConfig,
+        history: &[RecordedObservation],
+        end: &RunEnd,
+    ) -> Vec<PropertyVerdict> {
+        monitors.check_history(self.spec.properties(), history, end)
     }
 
     fn clone_box(&self) -> Box<dyn AnySpec> {

@@ -1,25 +1,30 @@
 //! The description of a protocol, before a scenario configures it.
 
 use base::link::{AnyFrame, Hop};
-use engine::sim::PropertyVerdict;
+
 use kernel::id::NodeId;
 use kernel::invariant::Invariant;
 use kernel::message_kinds::message_kinds;
-use kernel::port_spec::{PortSpec, RequestSpan, ViolatedBound};
-use kernel::property::{Metric, PropertyInfo, RunEnd};
+use kernel::port_spec::{PortSpec, PropertySpec, RequestSpan, ViolatedBound};
+use kernel::property::{Metric, PropertyInfo};
 use kernel::protocol::Protocol;
-use kernel::protocol_spec::ProtocolInfo;
+use kernel::protocol_spec::{Declarations, ProtocolInfo};
 use kernel::settings::metadata::{Choices, Kind, ParameterType};
-use kernel::settings::{MarkInfo, Reader};
+use kernel::settings::{ErrorKind, MarkInfo, Reader};
 use kernel::wire;
 use serde::Deserialize;
 use std::sync::LazyLock;
 
 use super::ConfiguredProtocol;
-use crate::engine_builder::{AnyExplainer, MonitorConfig, RecordedObservation, property_specs};
+use crate::engine_builder::{AnyExplainer, EncodedObservation, property_specs};
 use crate::format::LinkGuarantee;
 use crate::protocol_spec::{LinkRequirement, RunnableSpec};
+use crate::script::PortEvent;
 use crate::{marks, metrics};
+
+/// A function that reads the settings of a protocol and chooses its implementation. It returns `None` if the settings are invalid, or
+/// if it lacks a [permit](Reader::request_permit).
+pub type Selector = fn(&mut dyn Reader) -> Option<ConfiguredProtocol>;
 
 type SpanDecoder = fn(&[u8]) -> Option<RequestSpan>;
 
@@ -44,8 +49,8 @@ pub struct RegistryEntry {
     pub(crate) has_disk: bool,
     /// Returns the text of an encoded indication, or `None` if it cannot be decoded.
     pub describe_indication: fn(&[u8]) -> Option<String>,
-    /// Checks a recorded history. Returns a verdict for each property, followed by one for each metric.
-    pub check_history: fn(&MonitorConfig, &[RecordedObservation], &RunEnd) -> Vec<PropertyVerdict>,
+    /// Converts an encoded request or indication for a script in another language.
+    pub(crate) port_event: fn(&EncodedObservation) -> Option<PortEvent>,
     pub(crate) explainer: fn(&ViolatedBound<'_>) -> Option<Box<dyn AnyExplainer>>,
     pub(crate) jepsen_history: fn() -> Option<Box<dyn AnyExplainer>>,
     pub(crate) decode_span: Option<SpanDecoder>,
@@ -53,8 +58,9 @@ pub struct RegistryEntry {
     pub(crate) displays_operations: bool,
     pub(crate) payload_scope: kernel::port_spec::PayloadScope,
     port_guarantees: fn(&str) -> bool,
-    /// Returns the message kinds of the protocol without those of its links, or `None` if they are unknown.
-    pub(crate) own_message_kinds: fn() -> Option<Vec<&'static str>>,
+    probe_message_kinds: fn() -> Option<Vec<&'static str>>,
+    declared_message_kinds: Option<&'static [&'static str]>,
+    pub(super) selector: Option<Selector>,
     configure: fn(RegistryEntry, &mut dyn Reader) -> ConfiguredProtocol,
 }
 
@@ -67,14 +73,14 @@ impl RegistryEntry {
         let mut entry = RegistryEntry {
             info: &R::INFO,
             required_links: R::Links::GUARANTEE,
-            properties: port_properties::<R::Port>(),
+            properties: property_infos(&property_specs::<R::Port>()),
             invariants: Vec::new(),
             metrics: port_metrics::<R::Port>(),
             marks: R::MARKS,
             is_opaque,
             has_disk,
             describe_indication: describe_indication::<R::Port>,
-            check_history: MonitorConfig::check_history::<R::Port>,
+            port_event: PortEvent::decode::<R::Port>,
             explainer: explainer::<R::Port>,
             jepsen_history: || Some(Box::new(R::Port::jepsen_history()?)),
             decode_span: R::Port::SPAN.map(|_| decode_span::<R::Port> as SpanDecoder),
@@ -87,8 +93,10 @@ impl RegistryEntry {
             displays_operations: R::Port::DISPLAYS_OPERATIONS,
             payload_scope: R::Port::PAYLOAD_SCOPE,
             port_guarantees: R::Port::guarantees,
-            own_message_kinds: message_kinds::<R::Message>,
-            configure: ConfiguredProtocol::new::<R>,
+            probe_message_kinds: message_kinds::<R::Message>,
+            declared_message_kinds: None,
+            selector: None,
+            configure: |entry, reader| ConfiguredProtocol::new(entry, R::read(reader), reader),
         };
         entry.add_layers(&invariants);
         entry.validate();
@@ -105,6 +113,44 @@ impl RegistryEntry {
                 self.invariants.push(info.name);
             }
         }
+    }
+
+    /// Adds the names that a configured protocol declares, and reports those that are taken.
+    pub(super) fn declare(
+        &mut self,
+        declarations: Option<Declarations>,
+        properties: &[PropertyInfo],
+        reader: &dyn Reader,
+    ) {
+        let report = |noun: &str, name: &str| {
+            let title =
+                format!("the protocol declares the {noun} `{name}`, but that name is taken");
+            reader.error(ErrorKind::Conflict, "", title, format!("rename the {noun}"));
+        };
+        for property in properties {
+            match self.property(property.name) {
+                Some(_) => report("property", property.name),
+                None => self.properties.push(*property),
+            }
+        }
+        let Some(declared) = declarations else { return };
+        for gauge in declared.gauges {
+            match metrics::is_builtin(gauge.name)
+                || self.metrics.iter().any(|it| it.name == gauge.name)
+            {
+                true => report("gauge", gauge.name),
+                false => self.metrics.push(*gauge),
+            }
+        }
+        for mark in
+            declared.marks.iter().filter(|it| properties.iter().any(|other| other.name == it.name))
+        {
+            report("mark", mark.name);
+        }
+        let links = LinkGuarantee::ALL.into_iter().find(|it| it.name() == declared.links);
+        self.required_links = links.expect("the declared links should be a guarantee");
+        (self.marks, self.declared_message_kinds) = (declared.marks, Some(declared.message_kinds));
+        self.operations = declared.operations.unwrap_or(self.operations);
     }
 
     /// Panics if a name is ambiguous or unknown.
@@ -144,8 +190,13 @@ impl RegistryEntry {
     }
 
     /// Parses the protocol's parameters, such as the arguments of `EagerMulticast(relay: true)`.
-    pub(crate) fn read(&self, arguments: &mut dyn Reader) -> ConfiguredProtocol {
-        (self.configure)(self.clone(), arguments)
+    pub(crate) fn read(&self, arguments: &mut dyn Reader) -> Option<ConfiguredProtocol> {
+        let Some(select) = self.selector else {
+            return Some((self.configure)(self.clone(), arguments));
+        };
+        let mut selected = select(arguments)?;
+        selected.entry.selector = self.selector;
+        Some(selected)
     }
 
     /// Returns the names of the workload operations.
@@ -177,10 +228,15 @@ impl RegistryEntry {
         self.marks.iter().chain(marks::common()).map(|mark| mark.name).collect()
     }
 
+    /// Returns the message kinds of the protocol without those of its links, or `None` if they are unknown.
+    pub(crate) fn own_message_kinds(&self) -> Option<Vec<&'static str>> {
+        self.declared_message_kinds.map(<[_]>::to_vec).or_else(self.probe_message_kinds)
+    }
+
     /// Returns the message kinds of the protocol followed by those of its links, or `None` if they are unknown.
     #[must_use]
     pub fn message_kinds(&self) -> Option<Vec<&'static str>> {
-        let own = (self.own_message_kinds)()?;
+        let own = self.own_message_kinds()?;
         let links = LINK_KINDS[usize::from(own.is_empty())].clone()?;
         Some(append_missing(own, links))
     }
@@ -188,9 +244,9 @@ impl RegistryEntry {
 
 // These functions are compiled once per port instead of once per protocol.
 
-fn port_properties<P: PortSpec>() -> Vec<PropertyInfo> {
+pub(super) fn property_infos<P: PortSpec>(specs: &[PropertySpec<P>]) -> Vec<PropertyInfo> {
     let mut all = Vec::new();
-    for spec in &property_specs::<P>() {
+    for spec in specs {
         all.push(spec.info);
     }
     all

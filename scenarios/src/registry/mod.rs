@@ -12,8 +12,8 @@ use crate::metrics;
 use crate::protocol_spec::{LinkRequirement, ProtocolSpec};
 
 pub use configured::{ConfiguredProtocol, NodeKind};
-pub use entry::RegistryEntry;
 pub(crate) use entry::is_frame_kind;
+pub use entry::{RegistryEntry, Selector};
 
 /// The protocols that scenarios can use.
 ///
@@ -24,13 +24,14 @@ pub(crate) use entry::is_frame_kind;
 pub struct Registry {
     entries: Vec<RegistryEntry>,
     library: Vec<LibraryFile>,
+    cleanups: Vec<fn()>,
 }
 
 impl Registry {
     /// Creates an empty registry.
     #[must_use]
     pub const fn new() -> Registry {
-        Registry { entries: Vec::new(), library: Vec::new() }
+        Registry { entries: Vec::new(), library: Vec::new(), cleanups: Vec::new() }
     }
 
     /// Adds the protocol `R`.
@@ -44,11 +45,39 @@ impl Registry {
         self
     }
 
+    /// Adds a protocol whose port depends on its settings. `R` supplies its name and its documentation.
+    ///
+    /// # Panics
+    /// Panics in the same cases as [`Registry::with`].
+    #[must_use]
+    pub fn with_selector<R: ProtocolSpec<Port: PortSpec, Links: LinkRequirement>>(
+        mut self,
+        selector: Selector,
+    ) -> Registry {
+        let mut entry = RegistryEntry::new::<R>();
+        entry.selector = Some(selector);
+        self.entries.push(entry);
+        self
+    }
+
+    /// Adds a function that releases what a protocol keeps between runs, such as child processes.
+    #[must_use]
+    pub fn with_cleanup(mut self, cleanup: fn()) -> Registry {
+        self.cleanups.push(cleanup);
+        self
+    }
+
+    /// Calls the functions of [`Registry::with_cleanup`]. A command does this before it exits.
+    pub fn clean_up(&self) {
+        self.cleanups.iter().for_each(|it| it());
+    }
+
     /// Adds the protocols and scenarios of `others`. If names conflict, the existing entry takes precedence.
     #[must_use]
     pub fn and(mut self, others: &Registry) -> Registry {
         self.entries.extend_from_slice(&others.entries);
         self.library.extend(&others.library);
+        self.cleanups.extend(&others.cleanups);
         self
     }
 

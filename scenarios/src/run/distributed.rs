@@ -114,7 +114,7 @@ pub(super) fn merge_parts(
         within: SimDuration::ZERO,
         disruptions,
     };
-    let verdicts = (scenario.protocol.entry.check_history)(monitors, &observed, &end);
+    let verdicts = scenario.protocol.check_history(monitors, &observed, &end);
     let lost = count_lost_to_crashes(&trace, &observed);
     let mut merged = SimOutcome {
         stop_reason,

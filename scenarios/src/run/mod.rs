@@ -25,6 +25,7 @@ use std::sync::atomic::AtomicUsize;
 
 use engine::sim::SimOutcome;
 use engine::trace::TraceSink;
+use kernel::protocol_spec::Terminal;
 pub use kernel::time::format_instant;
 use policy::Policy;
 
@@ -42,7 +43,7 @@ pub use execute::{
     TimeSeries, is_simulating, real_time_engine, record_panic_location,
 };
 pub(crate) use execute::{
-    CheckSelection, FaultSelection, LiveRun, Variation, Weakening, explore_engine,
+    CheckSelection, FaultSelection, LiveRun, Unexplored, Variation, Weakening, explore_engine,
 };
 use execute::{Execution, Executor, Probes, RECORDED_FULL_MAX, RECORDED_MAX, execute};
 pub use jepsen::{jepsen_history, record_history};
@@ -77,6 +78,8 @@ pub struct RunOptions {
     pub record_types: bool,
     /// Attributes the time of [`Replications`] to their checkers.
     pub profile: Option<Arc<CheckerProfile>>,
+    /// Shows the prints of third-party code, and lets it start a debugger. It applies only to the first execution.
+    pub terminal: Option<Arc<dyn Terminal>>,
 }
 
 /// Runs a scenario, evaluates its assertions and explains any violations.
@@ -140,6 +143,7 @@ impl RunOptions {
             trace,
             time_series: self.time_series,
             recovery_times: true,
+            terminal: self.terminal.clone(),
             ..Probes::default()
         };
         let execution = execute(scenario, &variation, probes);

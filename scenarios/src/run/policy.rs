@@ -25,7 +25,7 @@ impl Policy {
             shows_messages: true,
         };
         match scenario.protocol.nodes {
-            NodeKind::Native | NodeKind::Hosted => {
+            NodeKind::Native | NodeKind::Interpreted | NodeKind::Hosted => {
                 Policy { reruns_max: 200, has_state_machines: true, ..PROGRAM }
             }
             NodeKind::Program => PROGRAM,

@@ -241,7 +241,7 @@ impl Chaos {
             is_fair_loss: !scenario.links.is_assumed(),
             kinds: Vec::new(),
             marks: Vec::new(),
-            unseen_kinds: (scenario.protocol.entry.own_message_kinds)().unwrap_or_default(),
+            unseen_kinds: scenario.protocol.entry.own_message_kinds().unwrap_or_default(),
             timers,
             payloads: workload_payloads(scenario),
             timed_faults: is_black_box.then(|| TimedFaults::new(scenario)),

@@ -74,7 +74,7 @@ impl Coverage {
                 .flat_map(|it| it.families())
                 .map(|it| zero(it.name()))
                 .collect(),
-            message_kinds: (entry.own_message_kinds)().into_iter().flatten().map(zero).collect(),
+            message_kinds: entry.own_message_kinds().into_iter().flatten().map(zero).collect(),
             marks: entry.marks.iter().map(|it| zero(it.name)).collect(),
         }
     }

@@ -18,7 +18,7 @@ use crate::format::{
     RequestSchedule, Scenario, SourceSpan,
 };
 use crate::run::Run;
-use crate::run::{Verdict, explore_engine, may_duplicate, property_assertions};
+use crate::run::{Unexplored, Verdict, explore_engine, may_duplicate, property_assertions};
 use crate::syntax::resolved::RonValue;
 
 /// The number of timer firings unless the user sets a bound.
@@ -139,9 +139,14 @@ pub fn explore(
     let assertions = explored.expect.clone();
     explored.expect.retain(|assertion| skip_reason(assertion).is_none());
     let exploration = match explore_engine(&explored, from, bounds, progress) {
-        Ok(Ok(exploration)) => exploration,
-        Ok(Err(error)) => return Err(unsupported(span, &error.to_string(), help_for(error))),
-        Err(events) => {
+        Ok(exploration) => exploration,
+        Err(Unexplored::Failed(message)) => {
+            return Err(Box::new(unsupported(span, "its code cannot run", "").note(message)));
+        }
+        Err(Unexplored::Unsupported(error)) => {
+            return Err(unsupported(span, &error.to_string(), help_for(error)));
+        }
+        Err(Unexplored::RunEnded(events)) => {
             let reason = format!("the run ends after event {events}");
             return Err(unsupported(
                 span,

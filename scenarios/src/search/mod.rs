@@ -37,6 +37,7 @@ mod timed_faults;
 
 use std::path::Path;
 
+use crate::editor::{Change, edit};
 use crate::format::AssertionClass;
 use crate::format::{Overrides, RegistryEntry, Scenario, Sources, Trust, read, read_tree};
 use crate::run::Verdict;
@@ -90,7 +91,19 @@ impl ScenarioLoader<'_> {
         text: String,
     ) -> Result<Verdict, ReplayError> {
         let received = ScenarioLoader { trust: Trust::Received, ..*self };
-        let saved = received.parse(path, text).ok_or(ReplayError::Invalid)?;
+        // A received file cannot load other code than the current scenario has loaded, and its protocol is replaced anyway.
+        let with_current_protocol = || {
+            current.protocol.hosting.program.as_ref()?;
+            let directory = Path::new(path).parent()?;
+            let protocol =
+                current.tree().field("protocol")?.map_file_names(&|file| file.path_from(directory));
+            received
+                .parse(path, edit(&text, None, &["protocol"], &Change::Set(protocol.to_line()))?)
+        };
+        let saved = received
+            .parse(path, text.clone())
+            .or_else(with_current_protocol)
+            .ok_or(ReplayError::Invalid)?;
         // The tree can refer to files from both locations.
         let directory =
             Path::new(self.path).parent().filter(|it| it.is_dir()).unwrap_or(Path::new("."));

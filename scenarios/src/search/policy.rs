@@ -23,7 +23,7 @@ impl Policy {
     pub(super) const fn of(scenario: &Scenario) -> Policy {
         let (has_processes, uses_only_timed_faults, limits_delivery_lists, profiled_runs) =
             match scenario.protocol.nodes {
-                NodeKind::Native => (false, false, false, 4),
+                NodeKind::Native | NodeKind::Interpreted => (false, false, false, 4),
                 NodeKind::Hosted => (false, false, true, 4),
                 NodeKind::Program | NodeKind::RealTime => (true, false, true, 1),
                 NodeKind::BlackBox => (true, true, true, 0),

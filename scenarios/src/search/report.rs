@@ -28,6 +28,9 @@ pub struct SearchReport {
     pub first_failing_run: Option<u64>,
     /// The first inconclusive run, and the reason.
     pub first_inconclusive: Option<(u64, String)>,
+    /// The first run whose third-party code could not run to the end, and the reason. Such a search never passes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub first_hosting_error: Option<(u64, String)>,
     /// Whether the search checks at least one assertion.
     pub has_assertions: bool,
     /// The goals that no run reached.
@@ -55,6 +58,9 @@ pub enum InconclusiveReason {
     /// No run was executed.
     #[display("no run was executed")]
     NoRuns,
+    /// The third-party code of this run could not run to the end.
+    #[display("run {_0} ended with an error")]
+    HostingError(u64),
     /// The search checks no assertion.
     #[display("no assertion was checked; add one with `--expect`")]
     NoAssertions,
@@ -113,6 +119,9 @@ impl SearchReport {
         self.runs += 1;
         if let Some(reason) = trial.inconclusive {
             self.inconclusive_runs += 1;
+            if trial.has_hosting_error {
+                self.first_hosting_error.get_or_insert((run, reason.clone()));
+            }
             self.first_inconclusive.get_or_insert((run, reason));
         }
         self.unreached_goals.retain(|it| !trial.reached_goals.contains(&it.assertion));
@@ -144,6 +153,8 @@ impl SearchReport {
             self.inconclusive_runs = self.inconclusive_runs.saturating_add(other.inconclusive_runs);
             let both = self.first_inconclusive.iter().chain(&other.first_inconclusive);
             self.first_inconclusive = both.min().cloned();
+            self.first_hosting_error =
+                self.first_hosting_error.iter().chain(&other.first_hosting_error).min().cloned();
             self.unreached_goals.retain(|it| other.unreached_goals.contains(it));
             self.coverage.merge(&other.coverage);
             self.unfired_faults.retain(|it| other.unfired_faults.contains(it));
@@ -182,6 +193,8 @@ impl SearchReport {
     pub fn inconclusive_reason(&self, max_inconclusive: u64) -> Option<InconclusiveReason> {
         Some(if self.runs == 0 {
             InconclusiveReason::NoRuns
+        } else if let Some((run, _)) = self.first_hosting_error {
+            InconclusiveReason::HostingError(run)
         } else if !self.has_assertions {
             InconclusiveReason::NoAssertions
         } else if self.inconclusive_runs == self.runs {
@@ -297,6 +310,7 @@ mod tests {
             report.add(
                 seed,
                 Trial {
+                    has_hosting_error: false,
                     seed,
                     fingerprint: 0,
                     failures: failures.collect(),

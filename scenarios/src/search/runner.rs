@@ -62,6 +62,8 @@ pub struct Trial {
     pub events_to_failure: u64,
     /// The reason why the run was inconclusive, if it was: the assertion, its result and how the run ended.
     pub inconclusive: Option<String>,
+    /// Whether the reason is that third-party code could not run to the end, for example because it hangs.
+    pub has_hosting_error: bool,
     /// The goals that this run reached. See [`Search::goals`].
     pub reached_goals: Vec<String>,
     /// The fault families, message kinds and marks of the run.
@@ -205,7 +207,7 @@ impl Search<'_> {
             });
         }
         if let Some(message) = run.hosting_error() {
-            trial.inconclusive = Some(message.to_owned());
+            (trial.inconclusive, trial.has_hosting_error) = (Some(message.to_owned()), true);
         }
         if scenario.protocol.nodes.is_reproducible() {
             // A program can have inputs that the simulation does not control.
@@ -342,6 +344,7 @@ impl Trial {
         let violations = run.assertions.iter().filter_map(|result| result.violating_event());
         let unfired = base_faults.iter().filter(|fault| fault.is_vacuous());
         Trial {
+            has_hosting_error: false,
             seed,
             fingerprint: run.fingerprint,
             failures: Failure::from_run(run),

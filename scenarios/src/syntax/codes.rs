@@ -201,7 +201,8 @@ codes! {
         "expect: [\"eventually agreement within 1s\"], expect_violation: [\"agreement\"],",
     W203:
         "part of an input file is ignored",
-        "Self-loops and duplicate edges in a graph file are ignored. The run continues without the ignored data.",
+        "Self-loops and duplicate edges in a graph file are ignored. The run continues without the ignored data. \
+        `validate` and the editor also skip the operations and assertions of a Python protocol, because they do not run its code.",
         "topology: File(\"graph.txt\"), routing: Flooding, // with the line `3 3`",
         "topology: File(\"graph.txt\"), routing: Flooding, // without it",
     W204:

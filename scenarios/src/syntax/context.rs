@@ -2,7 +2,7 @@
 
 use std::cell::{Cell, RefCell};
 use std::ops::Range;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use kernel::protocol_spec::Trust;
 
@@ -45,6 +45,8 @@ pub(crate) struct Context<'s> {
 
     /// The settings read so far that a search may vary.
     pub(crate) free_settings: RefCell<Vec<FreeSetting>>,
+    /// The files of code that the protocol would load if it had a permit.
+    pub(crate) unloaded_files: RefCell<Vec<PathBuf>>,
 }
 
 /// The number of nodes, and the location at which it is defined.
@@ -94,6 +96,7 @@ impl<'s> Context<'s> {
             asserted_nodes: Cell::new(0),
 
             free_settings: RefCell::default(),
+            unloaded_files: RefCell::default(),
             diagnostics: RefCell::default(),
             examples: RefCell::default(),
             docs: is_describing.then(RefCell::default),

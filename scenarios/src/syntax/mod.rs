@@ -13,6 +13,7 @@ pub(crate) mod file;
 pub(crate) mod file_form;
 pub(crate) mod forms;
 pub(crate) mod hints;
+pub(crate) mod json;
 pub(crate) mod lexer;
 pub(crate) mod message_text;
 pub(crate) mod mixed_fields;

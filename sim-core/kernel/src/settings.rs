@@ -7,6 +7,9 @@
 
 pub mod metadata;
 
+use std::path::PathBuf;
+
+use super::protocol_spec::Permit;
 use super::text::Text;
 use metadata::{Parameter, Value};
 
@@ -71,6 +74,15 @@ pub trait Reader {
 
     /// Declares that a single positional argument sets the first parameter, so that `Pool(10)` is `Pool(size: 10)`.
     fn allow_shorthand(&mut self);
+
+    /// Returns whether the arguments are written without names.
+    fn has_positional_arguments(&self) -> bool;
+
+    /// Ignores the arguments that have not been read, because an earlier problem has left their declarations unknown.
+    fn skip_remaining(&mut self);
+
+    /// Returns the permit to load the code in `files`. Without one, the scenario is checked only in part and cannot run.
+    fn request_permit(&self, files: &[PathBuf]) -> Option<Permit>;
 
     /// Reports an error.
     fn report_error(&self, error: SettingError);
@@ -173,6 +185,8 @@ pub struct SettingError {
     pub related: Option<(Span, &'static str)>,
     /// A suggested fix.
     pub help: Option<&'static str>,
+    /// Further lines, such as those of a stack trace.
+    pub notes: Vec<String>,
 }
 
 impl SettingError {
@@ -190,6 +204,7 @@ impl SettingError {
             label: label.into(),
             related: None,
             help: None,
+            notes: Vec::new(),
         }
     }
 

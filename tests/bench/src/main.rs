@@ -65,6 +65,10 @@ enum Child {
     /// Compare the exhaustive explorer with stateright.
     #[cfg(feature = "peers")]
     Explore,
+    /// Run a Python process on anysystem, for `python/compare.py`.
+    #[cfg(feature = "peers")]
+    #[command(hide = true)]
+    PythonPeer { file: String, class: String, runs: u64, multicasts: u32 },
     /// Explore one model and print the measurement as JSON.
     #[cfg(feature = "peers")]
     #[command(hide = true)]
@@ -80,6 +84,11 @@ fn main() -> ExitCode {
         #[cfg(feature = "peers")]
         Some(Child::ExploreChild { explorer, model }) => {
             print_sample(&exploration::child(*explorer, *model))
+        }
+        #[cfg(feature = "peers")]
+        Some(Child::PythonPeer { file, class, runs, multicasts }) => {
+            peers::anysystem::search_python(file, class, *runs, *multicasts);
+            Ok(())
         }
         None => parent(&arguments),
     };

@@ -152,9 +152,7 @@ impl Case<'_> {
             period: None,
         };
         let check = || {
-            (self.scenario.protocol.entry.check_history)(&watched, observations, &self.end)
-                .remove(0)
-                .result
+            self.scenario.protocol.check_history(&watched, observations, &self.end).remove(0).result
         };
         catch_unwind(AssertUnwindSafe(check)).ok()
     }

@@ -144,8 +144,12 @@ fn measure(case: &Case<'_>, history: &[RecordedObservation]) -> Vec<MeasuredValu
         overlay: case.scenario.overlay.clone(),
         period: None,
     };
-    let results =
-        (entry.check_history)(&monitors, history, &case.end).into_iter().map(|it| it.result);
+    let results = case
+        .scenario
+        .protocol
+        .check_history(&monitors, history, &case.end)
+        .into_iter()
+        .map(|it| it.result);
     let measurements =
         results.flat_map(|it| if let CheckResult::Measured(all) = it { all } else { Vec::new() });
     measurements.map(|it| it.value).collect()

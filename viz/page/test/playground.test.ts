@@ -198,7 +198,7 @@ testBoth("a hostile link runs no script, starts no program and reads no file", a
   const fragments = [
     "#%", "#scenario=../../etc/passwd", link("(".repeat(50_000)), link(STARTER.replace('"n": 5', '"n": 1000000')),
     link(STARTER.replace("faults: []", `topology: File("${secret}")`)),
-    link(STARTER.replace("BestEffortMulticast", `ExternalMulticast(program: "touch", args: ["${marker}"], mode: Library)`)),
+    link(STARTER.replace("BestEffortMulticast", `Maelstrom(workload: Echo, program: "touch", args: ["${marker}"], mode: Library)`)),
   ];
   for (const fragment of fragments) {
     await visit(tab, link(STARTER));

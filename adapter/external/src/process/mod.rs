@@ -25,7 +25,7 @@ use pipes::PipedProcess;
 pub enum Mode {
     /// Runs an unmodified program in virtual time. Falls back to `RealTime` except on Linux on x86-64.
     Supervised,
-    /// The program implements virtual time itself, for example with `stormglass.py`.
+    /// The program implements virtual time itself, through a line protocol.
     Library,
     /// Runs an unmodified program in real time. Such a run is not reproducible.
     RealTime,

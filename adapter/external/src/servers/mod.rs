@@ -177,6 +177,7 @@ impl ProtocolSpec for ServersSettings {
             path: SHELL.to_owned(),
             directory: self.directory.clone(),
             is_reproducible: true,
+            code_hash: None,
         })
     }
 

@@ -35,7 +35,7 @@ use crate::files;
 use crate::interrupt;
 use crate::output::console::{Console, Style};
 use crate::output::progress::Progress;
-use crate::output::run_report::NONDETERMINISM_CAUSES;
+use crate::output::run_report::nondeterminism_causes;
 use crate::plan::{PlannedRun, plan_runs_in_ci, require_reproducible};
 use crate::runner::minimize::{failures_dir, scenario_dir};
 use crate::runner::{RunnerArgs, run_all, run_without_saving};
@@ -254,10 +254,9 @@ impl ScenarioCheck<'_> {
             return true;
         }
         self.out.print(format_args!(
-            "{}   {}: two runs with the same seed differ, so failures could not be reproduced\n  {NONDETERMINISM_CAUSES}\n{}",
+            "{}   {}: two runs with the same seed differ, so failures could not be reproduced\n  {}\n{}",
             self.out.style(Style::Failure, "NONDETERMINISM"),
-            scenario.name,
-            self.reproduce_line(self.args.seeds.first)
+            scenario.name, nondeterminism_causes(&scenario), self.reproduce_line(self.args.seeds.first)
         ));
         false
     }
@@ -366,7 +365,7 @@ impl ScenarioCheck<'_> {
                 has_result.store(true, Ordering::Relaxed);
                 stats.add(trial.seed - self.seed_of(0), trial);
                 progress.increment();
-                if stats.failed_runs > 0 && !had_failure {
+                if stats.failed_runs > 0 && !had_failure || stats.first_hosting_error.is_some() {
                     ControlFlow::Break(())
                 } else {
                     should_continue()

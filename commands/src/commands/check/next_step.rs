@@ -1,7 +1,7 @@
 //! Suggests the most useful command after a search that found no failure.
 
 use scenarios::format::{FaultFamily, FaultModel, RequestSchedule};
-use scenarios::registry::NodeKind;
+
 use scenarios::search::{Search, SearchReport};
 
 use super::ScenarioCheck;
@@ -76,7 +76,7 @@ impl ScenarioCheck<'_> {
             && scenario.network.delayed_messages.is_empty();
         if is_small
             && is_unscripted
-            && scenario.protocol.nodes == NodeKind::Native
+            && scenario.protocol.nodes.has_comparable_states()
             && self.args.overriding.seed.is_none()
         {
             return step(

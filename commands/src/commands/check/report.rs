@@ -48,8 +48,11 @@ impl ScenarioCheck<'_> {
         }
         text.push('\n');
         // Next to a failure, this command would be mistaken for the one that reproduces it.
-        if let Some((run, reason)) =
-            stats.first_inconclusive.as_ref().filter(|_| stats.failed_runs == 0)
+        if let Some((run, reason)) = stats
+            .first_hosting_error
+            .as_ref()
+            .or(stats.first_inconclusive.as_ref())
+            .filter(|_| stats.failed_runs == 0)
         {
             let reproduce_line = self.reproduce_line(*run);
             let _ = writeln!(text, "  inconclusive in run {run}: {reason}");

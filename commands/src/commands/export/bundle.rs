@@ -21,6 +21,7 @@ use scenarios::format::Trust;
 pub(super) fn export_bundle(
     out: Console,
     registry: &Registry,
+    received: Trust,
     args: &ExportArgs,
 ) -> Result<(), Error> {
     if args.filter != EventFilter::default() {
@@ -36,7 +37,7 @@ pub(super) fn export_bundle(
         return Err(Error::usage(error));
     }
     let path = dir.join(run_directory::RESOLVED);
-    let (sources, scenario) = load_scenario(registry, Trust::Received, &path)?;
+    let (sources, scenario) = load_scenario(registry, received, &path)?;
     let name = output.file_name().unwrap_or_default().to_string_lossy();
     let reproduce = format!("{} run {}", program_name(), shell_quote(&name));
     let versions =

@@ -73,7 +73,7 @@ pub fn export(
     args: &ExportArgs,
 ) -> Result<Exit, Error> {
     match args.to {
-        ExportFormat::Bundle => bundle::export_bundle(out, registry, args)?,
+        ExportFormat::Bundle => bundle::export_bundle(out, registry, received, args)?,
         ExportFormat::Jepsen => export_history(out, registry, received, args)?,
         // Streaming formats read the trace in chunks, so its length does not matter.
         ExportFormat::Jsonl | ExportFormat::Csv if args.filter.why.is_none() => {

@@ -4,6 +4,8 @@ mod seeds;
 
 use std::path::{Path, PathBuf};
 
+use std::sync::Arc;
+
 use clap::Args;
 use scenarios::format::Trust;
 use scenarios::registry::Registry;
@@ -15,6 +17,7 @@ use crate::exit::Exit;
 use crate::files;
 use crate::interrupt;
 use crate::output::console::Console;
+use crate::output::terminal::StandardStreams;
 use crate::plan::plan_runs_in_ci;
 use crate::runner::{RunnerArgs, run_all, run_options};
 use crate::saved::bundle::unpack_scenarios;
@@ -87,7 +90,11 @@ pub fn run(
             return Err(Error::usage(message));
         }
     }
-    let runner = RunnerArgs { printed_metrics: args.measure.clone(), ..args.runner.clone() };
+    let runner = RunnerArgs {
+        printed_metrics: args.measure.clone(),
+        terminal: Some(Arc::new(StandardStreams)),
+        ..args.runner.clone()
+    };
     // Hash the executable now, because it may be replaced during the runs.
     build_id(out);
     interrupt::install_handler(!out.is_terminal());

@@ -106,7 +106,7 @@ pub fn find_failing_seed(
                     fingerprints.insert(trial.fingerprint);
                 }
                 report.add(seed, trial);
-                if report.failed_runs > 0 {
+                if report.failed_runs > 0 || report.first_hosting_error.is_some() {
                     return ControlFlow::Break(());
                 }
                 if is_decided {
@@ -118,7 +118,7 @@ pub fn find_failing_seed(
                 progress.increment();
                 ControlFlow::Continue(())
             });
-            if skipped + report.failed_runs > 0 {
+            if skipped + report.failed_runs > 0 || report.first_hosting_error.is_some() {
                 break;
             }
         }

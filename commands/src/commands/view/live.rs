@@ -3,7 +3,7 @@
 //! Every path starts with a random token. Below it, `GET file` returns the watched scenario, `POST jobs` starts a
 //! [`Job`] and returns its number, `POST jobs/N` polls that job, and `DELETE jobs/N` ends it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Read};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::path::{Path, PathBuf};
@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use oxhttp::Server;
 use oxhttp::model::{Body, Request, Response, StatusCode};
-use scenarios::format::Trust;
+use scenarios::format::{Overrides, ReadResult, Trust, read};
 use scenarios::registry::Registry;
 use serde_json::json;
 
@@ -125,6 +125,33 @@ impl LiveServer {
             .expect("the headers should be valid")
     }
 
+    /// Returns the files of code that the variants of a scenario name, and the files of the same type next to them.
+    fn code_files(&self, scenario: &Path) -> BTreeSet<PathBuf> {
+        let mut sources = self.registry.sources();
+        // Without a permit, the parser lists the files instead of loading them.
+        let file = sources.add(
+            scenario.display().to_string(),
+            read_scenario(&self.registry, scenario).unwrap_or_default(),
+        );
+        let ReadResult { variants, mut unloaded_files, .. } =
+            read(&sources, file, &Overrides::default(), self.registry.entries());
+        for variant in variants.iter().take(if unloaded_files.is_empty() { 0 } else { usize::MAX })
+        {
+            let overrides = Overrides {
+                variant: Some(sources.add("variant", variant.name.as_str())),
+                ..Overrides::default()
+            };
+            unloaded_files
+                .extend(read(&sources, file, &overrides, self.registry.entries()).unloaded_files);
+        }
+        let siblings = |named: PathBuf| {
+            let entries =
+                named.parent().and_then(|it| it.read_dir().ok()).into_iter().flatten().flatten();
+            entries.map(|it| it.path()).filter(move |it| it.extension() == named.extension())
+        };
+        BTreeSet::from_iter(unloaded_files).into_iter().flat_map(siblings).collect()
+    }
+
     /// Returns the path after the token, unless the request comes from another site. The host reveals DNS rebinding.
     fn authorized_path(&self, request: &Request<Body>) -> Option<String> {
         let (headers, address) = (request.headers(), self.address);
@@ -143,12 +170,10 @@ impl LiveServer {
             ("GET", ("file", "")) => {
                 // An editor may replace the file in several steps, so a failed read is not an error.
                 let file = self.file.as_ref().and_then(|it| Some(json!({ "path": it.to_string_lossy(), "text": read_scenario(&self.registry, it).ok()? })));
-                let build = self
-                    .executable
-                    .metadata()
-                    .and_then(|it| it.modified())
-                    .ok()
-                    .map(|it| format!("{it:?}"));
+                let code = self.file.iter().flat_map(|it| self.code_files(it));
+                let modified =
+                    |it: PathBuf| format!("{:?}", it.metadata().and_then(|it| it.modified()).ok());
+                let build = String::from_iter(code.chain([self.executable.clone()]).map(modified));
                 Ok(json!({ "file": file, "build": build }).to_string())
             }
             ("POST", ("jobs", "")) => {

@@ -10,8 +10,9 @@ use kernel::wire;
 
 use crate::link::AnyMessage;
 
-/// The maximum number of bit flips to try before leaving a message unchanged.
-const MAX_ATTEMPTS: u32 = 32;
+/// The minimum number of bit flips to try before leaving a message unchanged. A longer message gets one attempt per bit, because
+/// few of its bits may belong to values.
+const MIN_ATTEMPTS: u32 = 32;
 
 /// Returns `msg` with one bit flipped. `pick(n)` selects one of the `n` bits. Returns `None` if no attempt produces a
 /// different valid message.
@@ -21,7 +22,7 @@ pub(super) fn flip_bit(msg: &AnyMessage, mut pick: impl FnMut(u32) -> u32) -> Op
     if bits == 0 {
         return None;
     }
-    (0..MAX_ATTEMPTS).find_map(|_| {
+    (0..MIN_ATTEMPTS.max(bits)).find_map(|_| {
         let bit = pick(bits);
         let (index, mask) = ((bit / 8) as usize, 1 << (bit % 8));
         bytes[index] ^= mask;

@@ -38,8 +38,7 @@ impl<'p> AssertionVocabulary<'p> {
             invariants.push(confidentiality::INFO.name);
         }
         let is_measurable = |metric: &MetricInfo| {
-            metric.name != metrics::MEMORY.name
-                || configured.nodes == crate::registry::NodeKind::Native
+            metric.name != metrics::MEMORY.name || configured.nodes.has_comparable_states()
         };
         let metrics = metrics::available_metrics(configured.entry.metrics.clone());
         AssertionVocabulary {

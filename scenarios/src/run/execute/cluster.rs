@@ -54,6 +54,7 @@ pub(super) fn build_cluster(scenario: &Scenario, latency: LatencyMode) -> Experi
         instance: None,
         history: None,
         recorded_end: Rc::default(),
+        terminal: None,
     }
 }
 

@@ -2,10 +2,12 @@
 
 use std::collections::VecDeque;
 use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::Arc;
 
 use engine::sim::{Action, AnyEngine, Fault};
 use kernel::id::NodeId;
 use kernel::protocol::StateSummary;
+use kernel::protocol_spec::Terminal;
 use kernel::time::{Moment, SimDuration, SimTime};
 
 use super::panic::simulating;
@@ -44,17 +46,19 @@ impl LiveRun {
     /// Passes a run whose nodes have booted to `driver`.
     pub(crate) fn drive<T: Send>(
         scenario: &Scenario,
+        terminal: Option<Arc<dyn Terminal>>,
         driver: impl FnOnce(LiveRun) -> T + Send,
     ) -> T {
         isolated(scenario, || {
             let history = SharedHistory::default();
             let mut engine =
                 build_engine(scenario, &Variation::default().unchecked(), |experiment| {
-                    experiment.history = Some(history.clone());
+                    (experiment.history, experiment.terminal) = (Some(history.clone()), terminal);
                     // The driver can still wake an idle system.
                     experiment.setup.limits.stop_when_quiescent = false;
                 });
             engine.allow_injection();
+            engine.count_messages_by_node();
             let mut jobs =
                 Vec::from_iter(scenario.workload.iter().cloned().zip(plan::workload(scenario)));
             jobs.sort_by_key(|(_, it)| it.job.at);
@@ -94,6 +98,14 @@ impl LiveRun {
 
     pub(crate) fn summary(&self, node: NodeId) -> Option<StateSummary> {
         self.engine.state_summary(node)
+    }
+
+    pub(crate) fn messages_from(&self, node: NodeId) -> Option<u64> {
+        self.engine.messages_from(node)
+    }
+
+    pub(crate) fn state_size(&self, node: NodeId) -> Option<u64> {
+        self.engine.state_size(node)
     }
 
     pub(crate) fn take_observations(&mut self) -> Vec<RecordedObservation> {
@@ -147,8 +159,8 @@ impl LiveRun {
         }
     }
 
-    /// Schedules the only workload entry of `entry`. Fails with the reason if the recording would differ, or if no node gets the request.
-    pub(crate) fn add_request(&mut self, entry: &Scenario) -> Result<(), &'static str> {
+    /// Schedules the only workload entry of `entry`, and returns its encoded request. Fails with the reason if the recording would differ, or if no node gets the request.
+    pub(crate) fn add_request(&mut self, entry: &Scenario) -> Result<Vec<u8>, &'static str> {
         let (scope, written) = (entry.protocol.entry.payload_scope, &entry.workload[0]);
         let mut new =
             plan::scheduled_jobs(entry).next().expect("the scenario should have an entry");
@@ -179,7 +191,7 @@ impl LiveRun {
                 .inject_request(new.job.at, *node, &request)
                 .expect("the parser should have validated the request");
         }
-        Ok(())
+        Ok(request)
     }
 
     /// Schedules the last fault of `scenario`, which starts at `at`. Returns its indices, of which each target has one. Fails with the

@@ -17,7 +17,6 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
 use std::thread;
 
-use crate::registry::NodeKind;
 use base::byzantine::ByzantineBehavior;
 use engine::sim::{
     AnyEngine, Bounds, Exploration, ExplorationProgress, ExploreError, InstanceConfig, SimOutcome,
@@ -26,6 +25,7 @@ use engine::sim::{
 use kernel::id::NodeId;
 use kernel::interposer::SystemInputs;
 use kernel::property::RunEnd;
+use kernel::protocol_spec::Terminal;
 use kernel::time::SimDuration;
 
 use super::plan::{self, LatencyMode};
@@ -76,6 +76,8 @@ pub(super) struct Probes<'s> {
     pub(super) inspector: Option<&'s mut dyn Inspector>,
     /// Receives the position of the running checker.
     pub(super) checker_activity: Option<Arc<AtomicUsize>>,
+    /// Shows the prints of third-party code, and lets it start a debugger. An [`Executor`] ignores it.
+    pub(super) terminal: Option<Arc<dyn Terminal>>,
 }
 
 /// A probe that examines the engine between steps.
@@ -133,6 +135,7 @@ pub(super) fn execute(scenario: &Scenario, variation: &Variation, probes: Probes
             let has_spans =
                 probes.inspector.is_some() && scenario.protocol.entry.decode_span.is_some();
             experiment.history = has_spans.then(|| history.clone());
+            experiment.terminal.clone_from(&probes.terminal);
             if let Some(filter) = &filter {
                 experiment.setup.network.filter = Some(filter.clone());
             }
@@ -230,19 +233,29 @@ pub fn real_time_engine(
     engine
 }
 
+/// The reason why an exploration has no result.
+pub(crate) enum Unexplored {
+    /// The scenario has a feature that the explorer lacks.
+    Unsupported(ExploreError),
+    /// The run ends after this event, before the exploration would start.
+    RunEnded(u64),
+    /// A checker or the host of third-party code has failed with this message.
+    Failed(String),
+}
+
 /// Simulates a scenario up to the event `from`, and explores it from there. The results are in the order of
-/// [`cluster::property_assertions`]. Returns `Err` with the number of the last event if the run ends earlier.
+/// [`cluster::property_assertions`].
 pub(crate) fn explore_engine(
     scenario: &Scenario,
     from: u64,
     bounds: Bounds,
     progress: &mut dyn FnMut(ExplorationProgress) -> ControlFlow<()>,
-) -> Result<Result<Exploration, ExploreError>, u64> {
-    if scenario.protocol.nodes != NodeKind::Native {
-        return Ok(Err(ExploreError::OpaqueState));
+) -> Result<Exploration, Unexplored> {
+    if !scenario.protocol.nodes.has_comparable_states() {
+        return Err(Unexplored::Unsupported(ExploreError::OpaqueState));
     }
     if scenario.workload.iter().any(|it| it.schedule.is_closed_loop()) {
-        return Ok(Err(ExploreError::ClosedLoop));
+        return Err(Unexplored::Unsupported(ExploreError::ClosedLoop));
     }
     let mut engine = build_engine(scenario, &Variation::default(), |experiment| {
         experiment.setup.limits.horizon = SimDuration::ZERO;
@@ -254,8 +267,11 @@ pub(crate) fn explore_engine(
     });
     let has_panicked = from > 0 && catch_panic(&mut engine, |it| it.run_to(from)).is_err();
     let last_event = engine.position().event;
-    let explore = || panic::simulating(|| engine.explore(bounds, progress));
-    (!has_panicked && last_event >= from).then(explore).ok_or(last_event)
+    if has_panicked || last_event < from {
+        return Err(Unexplored::RunEnded(last_event));
+    }
+    let result = catch_panic(&mut engine, |it| it.explore(bounds, progress));
+    result.map_err(|panic| Unexplored::Failed(panic.message))?.map_err(Unexplored::Unsupported)
 }
 
 /// Executes one scenario with many seeds, and reuses the engine where that gives the same events.

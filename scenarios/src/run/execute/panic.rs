@@ -7,7 +7,7 @@ use std::sync::Mutex;
 
 use engine::sim::{AnyEngine, SimOutcome};
 use kernel::property::{CheckResult, Moment};
-use kernel::protocol_spec::HostingError;
+use kernel::protocol_spec::{ForeignPanic, HostingError};
 
 use crate::format::Scenario;
 use crate::run::step::ExplanationStep;
@@ -81,6 +81,12 @@ impl ProtocolPanic {
         if let Some(HostingError(message)) = payload.downcast_ref() {
             return ProtocolPanic {
                 is_hosting_error: true,
+                ..ProtocolPanic::new(at, message.clone())
+            };
+        }
+        if let Some(ForeignPanic { message, location }) = payload.downcast_ref() {
+            return ProtocolPanic {
+                location: location.clone(),
                 ..ProtocolPanic::new(at, message.clone())
             };
         }

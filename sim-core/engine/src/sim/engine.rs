@@ -72,6 +72,8 @@ pub struct Engine<'s, C: ?Sized> {
     /// The last measured size of the node states and the overlay, in bytes. If the memory limit was hit during startup,
     /// the size is extrapolated to the whole cluster.
     pub(super) state_bytes: u64,
+    /// The number of messages that each node has sent. It is empty unless they are counted.
+    pub(super) messages_by_node: Vec<u64>,
     /// The next measurement of `state_bytes` happens at this event number.
     pub(super) next_memory_check: u64,
     /// State of real-time mode, or `None` in a simulation.
@@ -119,6 +121,7 @@ impl<'s, C> Engine<'s, C> {
             inspects_handlers: false,
             state_capture: None,
             state_bytes: 0,
+            messages_by_node: Vec::new(),
             next_memory_check: FIRST_MEMORY_CHECK,
             real_time,
             run_state: RunState::Ready,

@@ -87,6 +87,25 @@ impl AnyEngine<'_> {
         self.processes.is_up(node)
     }
 
+    /// Enables [`AnyEngine::messages_from`] for this run. Call it before the run starts.
+    pub fn count_messages_by_node(&mut self) {
+        self.messages_by_node = vec![0; self.processes.len()];
+        // The fast path does not count.
+        self.net.compact_unicasts = false;
+    }
+
+    /// Returns the number of messages that a node has sent to other nodes, if they are [counted](AnyEngine::count_messages_by_node).
+    #[must_use]
+    pub fn messages_from(&self, node: NodeId) -> Option<u64> {
+        self.messages_by_node.get(node.index()).copied()
+    }
+
+    /// Returns the size of a node's state and disk in bytes, as in the `memory` gauge. Returns `None` if the state is opaque.
+    #[must_use]
+    pub fn state_size(&self, node: NodeId) -> Option<u64> {
+        (!self.cluster.is_opaque()).then(|| self.cluster.state_bytes(node))
+    }
+
     /// Returns the summary of the topmost layer of a node that has one.
     #[must_use]
     pub fn state_summary(&self, node: NodeId) -> Option<StateSummary> {

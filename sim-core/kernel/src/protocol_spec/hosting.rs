@@ -35,12 +35,32 @@ pub struct ExternalProgram {
     pub directory: std::path::PathBuf,
     /// Whether the program runs in virtual time. A run in real time cannot be repeated.
     pub is_reproducible: bool,
+    /// A hash of the program's code, if it is known. Results of other code are not reused.
+    pub code_hash: Option<u64>,
 }
 
 /// The payload of a panic with which a handler reports that it cannot run its third-party code, for example because
 /// that code hangs. Such a run has no verdict and is not repeated.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HostingError(pub String);
+
+/// The payload of a panic with which a handler reports a failure of code in another language.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ForeignPanic {
+    /// The error, with its stack trace.
+    pub message: String,
+    /// The source location as `file:line`, if it is known.
+    pub location: Option<String>,
+}
+
+/// The user's terminal, for the prints and the debugger of third-party code.
+pub trait Terminal: core::fmt::Debug + Send + Sync {
+    /// Shows text, which need not end with a newline.
+    fn write(&self, text: &str);
+
+    /// Waits for a line of input. Returns an empty string at the end of the input.
+    fn read_line(&self) -> String;
+}
 
 /// The origin of a scenario's text, which determines whether the scenario may start a program.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -1,5 +1,6 @@
 //! The description that makes a protocol available to scenarios: its layer stack, fault model and documentation.
 
+mod declarations;
 mod faults;
 mod hosting;
 mod info;
@@ -7,14 +8,17 @@ mod instrumentation;
 mod roles;
 
 use core::fmt::Debug;
+use std::sync::Arc;
 
 use super::id::NodeId;
 use super::port::{Guarantee, Link, Payload, Port, Req};
+use super::port_spec::PropertySpec;
 use super::protocol::Protocol;
 use super::settings::{Reader, Settings, Variation};
 
+pub use declarations::Declarations;
 pub use faults::{FaultAssumptions, FaultFamily, FaultModel, FaultTolerance};
-pub use hosting::{ExternalProgram, Hosting, HostingError, Permit, Trust};
+pub use hosting::{ExternalProgram, ForeignPanic, Hosting, HostingError, Permit, Terminal, Trust};
 pub use info::{MessageComplexity, MessageCost, ProtocolInfo, Shorthand, Template};
 pub use instrumentation::{Instrumentation, Label, LabeledGraph, LabeledValues, MetricLabels};
 pub use roles::Roles;
@@ -57,6 +61,24 @@ pub trait ProtocolSpec: Settings + Clone + Debug + Send + Sync + 'static {
 
     /// Stores the permit that the nodes need to start the program of [`ProtocolSpec::hosting`].
     fn grant(&mut self, _permit: Permit) {}
+
+    /// Connects the prints and the debugger of third-party code to the user, for one execution.
+    fn attach_terminal(&mut self, _terminal: Arc<dyn Terminal>) {}
+
+    /// Returns the names that the protocol declares at run time, if its code is in another language.
+    fn declarations(&self) -> Option<Declarations> {
+        None
+    }
+
+    /// Parses one of the [declared operations](Declarations::operations). Returns `None` if there are none.
+    fn read_request(&self, _operation: &mut dyn Reader) -> Option<Req<Self::Port>> {
+        None
+    }
+
+    /// Returns the properties that these settings add to those of the port.
+    fn properties(&self) -> Vec<PropertySpec<Self::Port>> {
+        Vec::new()
+    }
 
     /// Returns the facts about these settings that the port's metrics depend on.
     fn instrumentation(&self) -> Instrumentation {

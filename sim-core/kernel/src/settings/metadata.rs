@@ -66,6 +66,11 @@ pub enum Kind<'a> {
     NodeSet,
     /// A [`SpannedText`].
     Text,
+    /// Any value that JSON can represent, as a type of the reader.
+    Json {
+        /// Whether the value is a number, so that a string is an expression.
+        is_number: bool,
+    },
     /// One of several names, as its `usize` index.
     Choice(&'static Choices),
     /// A struct, as the value that the function returns.

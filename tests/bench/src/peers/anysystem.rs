@@ -5,6 +5,7 @@
 use std::cell::Cell;
 use std::rc::Rc;
 
+use anysystem::python::PyProcessFactory;
 use anysystem::{Context, Message, Process, System};
 
 use crate::measure::{RunStats, Sample, measure};
@@ -101,4 +102,25 @@ pub fn run(load: Load) -> Sample {
         while delivered.get() < deliveries && system.step() {}
         RunStats { deliveries: delivered.get(), ..RunStats::default() }
     })
+}
+
+/// Runs eager multicast in Python on five nodes, once for each seed, and checks the number of deliveries.
+pub fn search_python(file: &str, class: &str, runs: u64, multicasts: u32) {
+    let factory = PyProcessFactory::new(file, class);
+    let names = ["0", "1", "2", "3", "4"];
+    for seed in 0..runs {
+        let mut system = System::new(seed);
+        system.network().set_delays(0.001, 0.005);
+        for name in names {
+            system.add_node(name);
+            system.add_process(name, Box::new(factory.build((name, names), seed)), name);
+        }
+        for number in 0..multicasts {
+            let message = Message::new("multicast", &format!(r#"{{"payload": "m {number}"}}"#));
+            system.send_local_message("0", message);
+            system.step_for_duration(0.01);
+        }
+        system.step_until_no_events();
+        assert!(names.iter().all(|it| system.read_local_messages(it).len() == multicasts as usize));
+    }
 }

@@ -15,7 +15,7 @@ use super::describe;
 use super::state::{Change, StateChanges};
 use super::steps::{Effect, Steps, sent_at};
 use crate::format::TraceLevel;
-use crate::registry::NodeKind;
+
 use crate::run::execute::Variation;
 use crate::run::plan::FaultReport;
 use crate::run::policy::Policy;
@@ -253,7 +253,7 @@ impl<'a> Rows<'a> {
             let may_matter = Policy::of(scenario).shows_messages
                 && step.input.is_some_and(|it| matches!(it.kind, Kind::Recv { .. }))
                 && (known.is_none()
-                    || scenario.protocol.nodes != NodeKind::Native
+                    || !scenario.protocol.nodes.has_comparable_states()
                     || matches!(self.focus, Focus::Obligation { .. }));
             row.changes = known.unwrap_or_default();
             if row.effects.is_empty() {

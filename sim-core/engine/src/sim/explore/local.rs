@@ -2,10 +2,11 @@
 
 use std::hash::{BuildHasher, Hasher};
 use std::ops::Range;
-use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 
 use kernel::env::{ChoicePoint, ChoiceSource, ReadCounts};
 use kernel::id::NodeId;
+use kernel::protocol_spec::HostingError;
 use kernel::time::{SimDuration, SimTime};
 
 use super::{Abort, ExploreError, Interner, Memo, Mode, Part, Start, Violated, to_id};
@@ -401,6 +402,11 @@ impl<'e, 's> Locals<'e, 's> {
             (ChoiceSource::enumerated(choices), ReadCounts::default());
         // The node's state is loaded again before its next use, so a panic cannot expose a broken state.
         let result = catch_unwind(AssertUnwindSafe(|| engine.cluster.handle(node, event, context)));
+        let result = result.map_err(|payload| {
+            if payload.is::<HostingError>() {
+                resume_unwind(payload);
+            }
+        });
         context.flush_link_sends();
         let effects = std::mem::take(&mut context.effects);
         if !self.mode.has_clock && context.env.reads.wall + context.env.reads.monotonic > 0 {

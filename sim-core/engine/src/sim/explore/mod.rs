@@ -258,6 +258,9 @@ impl AnyEngine<'_> {
     ///
     /// # Errors
     /// Fails if the system has a feature that the explorer does not support.
+    ///
+    /// # Panics
+    /// Propagates a [`HostingError`](kernel::protocol_spec::HostingError).
     pub fn explore(
         &mut self,
         bounds: Bounds,

@@ -135,6 +135,9 @@ impl AnyEngine<'_> {
         // A copy for a node that is not a neighbor appears in the trace, but does not count as sent.
         let to_others = network.overlay.count_neighbors(from, receivers);
         let counts = [to_others, receivers.remote_count() - to_others];
+        if let Some(sent) = self.messages_by_node.get_mut(from.index()) {
+            *sent += to_others;
+        }
         let event_log = &mut self.event_log;
         let first = event_log.register_send(now, from, to, indices.clone(), counts, digest);
         if !network.shared_medium {

@@ -1,0 +1,239 @@
+//! The user's Python code: its declarations, and the interpreters that have loaded it.
+
+use std::cell::RefCell;
+use std::path::PathBuf;
+use std::rc::{Rc, Weak};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use kernel::property::{Metric, PropertyInfo, PropertyKind};
+use kernel::protocol_spec::{Declarations, Permit};
+use kernel::settings::MarkInfo;
+use kernel::settings::metadata::Choices;
+use serde::{Deserialize, Serialize};
+
+use crate::interpreter::{Failure, Interpreter, Unattended, find_executable};
+use crate::name::Name;
+use crate::object::Host;
+
+/// The programs that this process has loaded. A scenario is parsed many times, and its program only once.
+static LOADED: Mutex<Vec<&'static Program>> = Mutex::new(Vec::new());
+
+thread_local! {
+    /// The hosts that the objects of this thread use.
+    static LEASES: RefCell<Vec<Weak<Lease>>> = const { RefCell::new(Vec::new()) };
+}
+
+/// The settings that identify a program.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct Source {
+    /// The working directory, as an absolute path.
+    #[serde(skip)]
+    pub directory: PathBuf,
+    pub node: String,
+    pub properties: Option<String>,
+    /// The CPU time that one handler may take, in nanoseconds.
+    pub busy_timeout: u64,
+}
+
+/// The port that a node class implements, which is determined by its base class.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+pub enum PortName {
+    /// Any requests and outputs.
+    Open,
+    /// Point-to-point links.
+    Link,
+    /// Multicast.
+    Multicast,
+    /// Failure detection.
+    FailureDetector,
+    /// Uniform consensus.
+    Consensus,
+    /// A replicated log.
+    ReplicatedLog,
+    /// An atomic register.
+    Register,
+    /// Mutual exclusion.
+    MutualExclusion,
+}
+
+/// The declarations that `_describe.py` finds.
+#[derive(Debug, Deserialize)]
+pub struct Description {
+    pub port: PortName,
+    links: Name,
+    message_kinds: Vec<Name>,
+    marks: Vec<Name>,
+    gauges: Vec<Name>,
+    /// The class attributes that a scenario can set, with their defaults.
+    pub settings: Vec<(Name, serde_json::Value)>,
+    pub operations: Vec<Operation>,
+    pub properties: Vec<PropertyClass>,
+    pub has_summary: bool,
+    /// A hash of the source files.
+    pub code_hash: u64,
+}
+
+/// A method with `@operation`.
+#[derive(Debug, Deserialize)]
+pub struct Operation {
+    pub name: Name,
+    description: String,
+    /// The parameters, each with whether it has a default and with its type hint.
+    pub parameters: Vec<(Name, bool, TypeHint)>,
+    /// The parameter that the workload makes unique.
+    pub unique: Option<Name>,
+}
+
+/// The type of a parameter, as far as it determines the meaning of a string in a scenario.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+pub enum TypeHint {
+    Number,
+    Str,
+    Other,
+}
+
+/// A subclass of `Safety` or `Liveness`.
+#[derive(Debug, Deserialize)]
+pub struct PropertyClass {
+    pub name: Name,
+    description: String,
+    pub is_liveness: bool,
+    pub is_timed: bool,
+    /// The kinds of output for which the class has a handler.
+    pub outputs: Vec<Name>,
+}
+
+impl PropertyClass {
+    pub fn info(&'static self) -> PropertyInfo {
+        let kind = if self.is_liveness { PropertyKind::Liveness } else { PropertyKind::Safety };
+        PropertyInfo {
+            is_timed: self.is_timed,
+            ..PropertyInfo::new(self.name.0, kind, &self.description)
+        }
+    }
+}
+
+/// Python code that has been loaded.
+pub struct Program {
+    pub source: Source,
+    pub executable: PathBuf,
+    pub description: &'static Description,
+    pub declarations: Declarations,
+    idle_hosts: Mutex<Vec<Host>>,
+}
+
+impl Program {
+    /// Returns the program if this process has loaded it. No code runs.
+    pub fn find(source: &Source) -> Option<&'static Program> {
+        lock(&LOADED).iter().copied().find(|it| it.source == *source)
+    }
+
+    /// Imports the code. Fails with the text of the error.
+    pub fn load(permit: Permit, source: Source) -> Result<&'static Program, String> {
+        let executable = find_executable().ok_or("Python was not found; install Python 3.9 or later, or set `STORMGLASS_PYTHON` to its path")?;
+        let (interpreter, description) =
+            start(permit, &executable, &source).map_err(Failure::into_message)?;
+        let description: &Description = Box::leak(Box::new(description));
+        let idle_hosts = Mutex::new(vec![Host::new(Ok(interpreter))]);
+        let program = Box::leak(Box::new(Program {
+            source,
+            executable,
+            description,
+            declarations: declare(description),
+            idle_hosts,
+        }));
+        lock(&LOADED).push(program);
+        Ok(program)
+    }
+
+    /// Returns the host of this thread, and starts an interpreter if none is idle. A failure is reported by the host's first request.
+    pub fn lease(&'static self, permit: Option<Permit>) -> Rc<Lease> {
+        let new = |host| Rc::new(Lease { program: self, host: RefCell::new(host) });
+        let Some(permit) = permit else {
+            let message = "a scenario from a received file cannot start a program without consent";
+            return new(Host::new(Err(Failure::Fatal(message.to_owned()))));
+        };
+        LEASES.with_borrow_mut(|leases| {
+            leases.retain(|it| it.strong_count() > 0);
+            let is_usable =
+                |it: &Rc<Lease>| std::ptr::eq(it.program, self) && it.host.borrow().is_alive();
+            leases.iter().filter_map(Weak::upgrade).find(is_usable).unwrap_or_else(|| {
+                let idle = lock(&self.idle_hosts).pop();
+                let lease = new(idle.unwrap_or_else(|| Host::new(self.restart(permit))));
+                leases.push(Rc::downgrade(&lease));
+                lease
+            })
+        })
+    }
+
+    fn restart(&self, permit: Permit) -> Result<Interpreter, Failure> {
+        let (interpreter, description) = start(permit, &self.executable, &self.source)?;
+        match description.code_hash == self.description.code_hash {
+            true => Ok(interpreter),
+            false => Err(Failure::Fatal(
+                "a Python file has changed since this command started; run it again".to_owned(),
+            )),
+        }
+    }
+}
+
+impl std::fmt::Debug for Program {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        self.source.fmt(f)
+    }
+}
+
+/// A thread's exclusive use of a host, which becomes idle when the thread's last object is dropped.
+pub struct Lease {
+    pub program: &'static Program,
+    pub host: RefCell<Host>,
+}
+
+impl Drop for Lease {
+    fn drop(&mut self) {
+        let host = self.host.replace(Host::new(Err(Failure::Fatal(String::new()))));
+        lock(&self.program.idle_hosts).extend(Some(host).filter(Host::is_alive));
+    }
+}
+
+/// Ends the idle interpreters and waits for them, so that they do not outlive the process and their CPU time counts as its own.
+pub fn stop_interpreters() {
+    lock(&LOADED).iter().for_each(|it| lock(&it.idle_hosts).clear());
+}
+
+fn start(
+    permit: Permit,
+    executable: &std::path::Path,
+    source: &Source,
+) -> Result<(Interpreter, Description), Failure> {
+    let mut interpreter = Interpreter::spawn(permit, executable, &source.directory)?;
+    let reply = interpreter.request(serde_json::json!(source).to_string(), &mut Unattended)?;
+    let description =
+        serde_json::from_str(&reply.answer).map_err(|error| Failure::Fatal(error.to_string()))?;
+    Ok((interpreter, description))
+}
+
+fn declare(description: &'static Description) -> Declarations {
+    let marks = description
+        .marks
+        .iter()
+        .map(|it| MarkInfo { name: it.0, description: "a mark of the Python node" });
+    let gauges =
+        description.gauges.iter().map(|it| Metric::gauge(it.0, "a gauge of the Python node"));
+    let options = Vec::from_iter(
+        description.operations.iter().map(|it| (it.name.0, it.description.as_str())),
+    )
+    .leak();
+    Declarations {
+        links: description.links.0,
+        message_kinds: Vec::from_iter(description.message_kinds.iter().map(|it| it.0)).leak(),
+        marks: Vec::from_iter(marks).leak(),
+        gauges: Vec::from_iter(gauges).leak(),
+        operations: (description.port == PortName::Open)
+            .then(|| &*Box::leak(Box::new(Choices { options, example: None }))),
+    }
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}

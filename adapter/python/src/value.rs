@@ -1,0 +1,137 @@
+//! The Python values that can leave a node. `_values.py` produces and consumes their serde representation.
+
+use std::cell::Cell;
+use std::collections::BTreeSet;
+use std::fmt;
+
+use kernel::canonical::StableHasher;
+use kernel::text::Text;
+use serde::de::Error;
+use serde::{Deserialize, Deserializer, Serialize};
+
+/// Maximum nesting of containers, which protects the stack from a hostile datagram.
+const DEPTH_MAX: u32 = 32;
+
+/// A value of a built-in Python type.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub enum Value {
+    None,
+    Bool(bool),
+    Int(i64),
+    /// A larger integer, in big-endian two's complement.
+    Long(Vec<u8>),
+    /// The bits of an IEEE 754 number.
+    Float(u64),
+    Str(Text),
+    Bytes(Vec<u8>),
+    List(#[serde(deserialize_with = "nested")] Vec<Value>),
+    Tuple(#[serde(deserialize_with = "nested")] Vec<Value>),
+    Set(#[serde(deserialize_with = "nested")] BTreeSet<Value>),
+    FrozenSet(#[serde(deserialize_with = "nested")] BTreeSet<Value>),
+    /// The entries, in insertion order.
+    Dict(#[serde(deserialize_with = "nested")] Vec<(Value, Value)>),
+}
+
+impl Value {
+    /// Hashes the types and the lengths of the containers, but no scalar.
+    pub fn hash_shape(&self, hasher: &mut StableHasher) {
+        let (tag, items): (u64, Vec<&Value>) = match self {
+            Value::None => (0, Vec::new()),
+            Value::Bool(_) => (1, Vec::new()),
+            Value::Int(_) | Value::Long(_) => (2, Vec::new()),
+            Value::Float(_) => (3, Vec::new()),
+            Value::Str(_) => (4, Vec::new()),
+            Value::Bytes(_) => (5, Vec::new()),
+            Value::List(items) => (6, items.iter().collect()),
+            Value::Tuple(items) => (7, items.iter().collect()),
+            Value::Set(items) => (8, items.iter().collect()),
+            Value::FrozenSet(items) => (9, items.iter().collect()),
+            Value::Dict(entries) => {
+                (10, entries.iter().flat_map(|(key, value)| [key, value]).collect())
+            }
+        };
+        hasher.write_word((items.len() as u64) << 4 | tag);
+        items.into_iter().for_each(|it| it.hash_shape(hasher));
+    }
+}
+
+fn nested<'de, D: Deserializer<'de>, T: Deserialize<'de>>(deserializer: D) -> Result<T, D::Error> {
+    thread_local!(static DEPTH: Cell<u32> = const { Cell::new(0) });
+    let depth = DEPTH.replace(DEPTH.get() + 1);
+    let result = match depth < DEPTH_MAX {
+        true => T::deserialize(deserializer),
+        false => Err(D::Error::custom("a value is nested too deeply")),
+    };
+    DEPTH.set(depth);
+    result
+}
+
+impl From<serde_json::Value> for Value {
+    fn from(json: serde_json::Value) -> Value {
+        use serde_json::Value as Json;
+        match json {
+            Json::Null => Value::None,
+            Json::Bool(flag) => Value::Bool(flag),
+            Json::Number(number) => match (number.as_i64(), number.as_u64()) {
+                (Some(small), _) => Value::Int(small),
+                (_, Some(large)) => Value::Long([&[0][..], &large.to_be_bytes()].concat()),
+                _ => Value::Float(number.as_f64().unwrap_or_default().to_bits()),
+            },
+            Json::String(text) => Value::Str(text.as_str().into()),
+            Json::Array(items) => Value::List(items.into_iter().map(Value::from).collect()),
+            Json::Object(map) => Value::Dict(
+                map.into_iter()
+                    .map(|(key, it)| (Value::Str(key.as_str().into()), it.into()))
+                    .collect(),
+            ),
+        }
+    }
+}
+
+/// Writes items that are separated by commas, between two brackets.
+pub fn write_items<T>(
+    f: &mut fmt::Formatter<'_>,
+    [open, close]: [&str; 2],
+    items: impl IntoIterator<Item = T>,
+    write: impl Fn(&mut fmt::Formatter<'_>, T) -> fmt::Result,
+) -> fmt::Result {
+    f.write_str(open)?;
+    for (index, item) in items.into_iter().enumerate() {
+        f.write_str(if index == 0 { "" } else { ", " })?;
+        write(f, item)?;
+    }
+    f.write_str(close)
+}
+
+/// Formats the value much like Python's `repr`.
+impl fmt::Display for Value {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let item = |f: &mut fmt::Formatter<'_>, it: &Value| write!(f, "{it}");
+        match self {
+            Value::None => f.write_str("None"),
+            Value::Bool(flag) => f.write_str(if *flag { "True" } else { "False" }),
+            Value::Int(number) => write!(f, "{number}"),
+            Value::Long(bytes) => {
+                f.write_str("0x")?;
+                bytes.iter().skip_while(|it| **it == 0).try_for_each(|it| write!(f, "{it:02x}"))
+            }
+            Value::Float(bits) => write!(f, "{:?}", f64::from_bits(*bits)),
+            Value::Str(text) => write!(f, "{text}"),
+            Value::Bytes(bytes) => write!(f, "b\"{}\"", bytes.escape_ascii()),
+            Value::List(items) => write_items(f, ["[", "]"], items, item),
+            Value::Tuple(items) => {
+                write_items(f, ["(", if items.len() == 1 { ",)" } else { ")" }], items, item)
+            }
+            Value::Set(items) | Value::FrozenSet(items) => write_items(f, ["{", "}"], items, item),
+            Value::Dict(entries) => {
+                write_items(f, ["{", "}"], entries, |f, (key, it)| write!(f, "{key}: {it}"))
+            }
+        }
+    }
+}
+
+impl fmt::Debug for Value {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{self}")
+    }
+}

@@ -1,0 +1,30 @@
+"""Distributed protocols as Python classes, for the Stormglass simulator.
+
+A protocol derives from `Node`, or from one of the ports such as `Multicast`. Its properties derive from `Safety` and
+`Liveness`. The module `stormglass.testing` runs simulations from tests.
+"""
+
+from .node import Disk, Node, RequestId, operation
+from .ports import Consensus, FailureDetector, Link, Multicast, MutualExclusion, Register, ReplicatedLog
+from .properties import Inconclusive, Linearizability, Liveness, Pending, Property, Request, Safety
+
+__all__ = [
+    "Consensus",
+    "Disk",
+    "FailureDetector",
+    "Inconclusive",
+    "Linearizability",
+    "Link",
+    "Liveness",
+    "Multicast",
+    "MutualExclusion",
+    "Node",
+    "Pending",
+    "Property",
+    "Register",
+    "ReplicatedLog",
+    "Request",
+    "RequestId",
+    "Safety",
+    "operation",
+]

@@ -1,0 +1,301 @@
+"""Properties of protocols that derive directly from `Node`."""
+
+from __future__ import annotations
+
+import functools
+import json
+import traceback
+from abc import ABC, abstractmethod
+from collections.abc import Hashable, Iterable, Sequence
+from dataclasses import dataclass, field
+from typing import Any, ClassVar, NamedTuple
+
+from ._step import running
+from ._values import pack, unpack, unpack_fields
+from .node import RequestId, _provided
+
+
+@dataclass(frozen=True)
+class Request:
+    """An operation that a node has received. `request["key"]` returns one of its arguments."""
+
+    id: RequestId
+    operation: str = field(compare=False)
+    arguments: dict[str, Any] = field(compare=False)
+
+    @property
+    def node(self) -> int:
+        """The node that has received the request."""
+        return self.id[0]
+
+    def __getitem__(self, name: str) -> Any:
+        """Returns an argument."""
+        return self.arguments[name]
+
+    def __repr__(self) -> str:
+        """Formats the request like a call."""
+        arguments = ", ".join(f"{name}={value!r}" for name, value in self.arguments.items())
+        return f"{self.operation}({arguments}) at node {self.node}"
+
+
+class Pending(NamedTuple):
+    """An obligation that has not been met yet. The node and the key identify it."""
+
+    node: int
+    """The node that must meet the obligation."""
+    message: str
+    """The report if the deadline passes, such as "node 2 has not delivered 'a'". It may change over time."""
+    key: Any = None
+    """A value of built-in types that distinguishes the obligations of one node."""
+
+
+class Inconclusive(Exception):
+    """Raised by a property that cannot decide this run. The argument is the reason."""
+
+
+class _Cluster:
+    """The failures and the open requests that a property has observed."""
+
+    def __init__(self, count: int) -> None:
+        self.nodes = range(count)
+        self.down: frozenset[int] = frozenset()
+        self.omitting: frozenset[int] = frozenset()
+        self.untrusted: frozenset[int] = frozenset()
+        self.incarnations = [0] * count
+        self.requests: list[dict[int, Request]] = [{} for _ in self.nodes]
+        self.request_counts = [0] * count
+
+
+class Property:
+    """An observer of requests, responses, outputs and crashes. It never sees the attributes of a node.
+
+    The class `NoDuplicates` is the property `no_duplicates`, and each run has its own instance. The method
+    `on_view(self, node, members)` observes `output("view", members=..)`. The events of Byzantine nodes are omitted.
+    """
+
+    __slots__ = ("__dict__", "_cluster")
+
+    timed: ClassVar[bool] = False
+    """Whether the property reads `now`. `explore` rejects such a property."""
+
+    _cluster: _Cluster
+
+    def start(self) -> None:
+        """Initializes the attributes."""
+
+    def on_request(self, request: Request) -> None:
+        """Observes a request."""
+
+    def on_response(self, request: Request, value: Any) -> None:
+        """Observes the response to a request."""
+
+    def on_crash(self, node: int) -> None:
+        """Observes that a node has crashed, has left, or is absent until it joins."""
+
+    def on_recover(self, node: int) -> None:
+        """Observes that a node has restarted or joined."""
+
+    @_provided
+    def nodes(self) -> Sequence[int]:
+        """All nodes."""
+        return self._cluster.nodes
+
+    @_provided
+    def up(self) -> frozenset[int]:
+        """The nodes that are running."""
+        return frozenset(self._cluster.nodes) - self._cluster.down
+
+    @_provided
+    def correct(self) -> frozenset[int]:
+        """The nodes that are running, have had no omission or Byzantine fault, and are covered by the assertion."""
+        return self.up - self._cluster.omitting - self._cluster.untrusted
+
+    @_provided
+    def open_requests(self) -> list[Request]:
+        """The requests without a response, except those that a crash has abandoned."""
+        return [request for requests in self._cluster.requests for request in requests.values()]
+
+    @_provided
+    def now(self) -> float:
+        """The virtual time in seconds."""
+        if not self.timed:
+            raise RuntimeError("a property that reads `self.now` must declare `timed = True`")
+        return running().read_clock(1)
+
+    def _ignores(self, request: Request) -> bool:
+        """Returns whether the response to a request says nothing about this property."""
+        return type(self).on_response is Property.on_response
+
+    def _observe(self, event: str, node: int, *details: Any) -> None:
+        cluster, cls = self._cluster, type(self)
+        if event == "crashed":
+            cluster.down |= {node}
+            cluster.requests[node].clear()
+            cls.on_crash(self, node)
+        elif event == "recovered":
+            cluster.down -= {node}
+            cluster.incarnations[node] += 1
+            cluster.request_counts[node] = 0
+            cls.on_recover(self, node)
+        elif event == "omitted":
+            cluster.omitting |= {node}
+        elif event == "untrusted":
+            cluster.untrusted |= {node}
+        elif event == "requested":
+            (name, fields), number = details[0], cluster.request_counts[node]
+            cluster.request_counts[node] += 1
+            request = Request((node, cluster.incarnations[node], number), name, unpack_fields(fields))
+            cluster.requests[node][number] = request
+            cls.on_request(self, request)
+        elif event == "responded" and node not in cluster.untrusted:
+            request = cluster.requests[node].pop(details[0])
+            if not self._ignores(request):
+                cls.on_response(self, request, unpack(details[1]))
+                running().emit("Checked")
+        elif event == "output" and node not in cluster.untrusted:
+            getattr(cls, f"on_{details[0][0]}")(self, node, **unpack_fields(details[0][1]))
+            running().emit("Checked")
+
+    def _handle(self, event: str, *details: Any) -> None:
+        """Reports the findings of one event."""
+        step = running()
+        try:
+            if event == "watch":
+                type(self).__init__(self)
+                type(self).start(self)
+            else:
+                self._observe(event, *details)
+            for node, message, key in self.pending() if isinstance(self, Liveness) else ():
+                if type(node) is not int or node not in self.nodes:
+                    raise ValueError(f"the first field of `Pending` must be a node, but is {node!r}")
+                step.emit({"Pending": (node, json.dumps(pack(key)), str(message))})
+        except AssertionError as error:
+            step.emit({"Violated": str(error) or f"`{traceback.extract_tb(error.__traceback__)[-1].line}` failed"})
+        except Inconclusive as reason:
+            step.emit({"Inconclusive": str(reason)})
+
+
+class Safety(Property):
+    """A property that a failed `assert` in one of its handlers violates. Scenarios assert it with `always`."""
+
+
+class Liveness(Property, ABC):
+    """A property whose obligations have a deadline. Scenarios assert it with `eventually .. within ..`.
+
+    An obligation arises when `pending` first lists it, and is met when `pending` no longer does. A temporary fault
+    restarts the deadlines.
+    """
+
+    @abstractmethod
+    def pending(self) -> Iterable[Pending]:
+        """Lists the obligations that are open. It is called after every observation."""
+
+
+class Termination(Liveness):
+    """Every request to a correct node gets a response."""
+
+    def pending(self) -> Iterable[Pending]:
+        """Lists the open requests."""
+        correct = self.correct
+        return [Pending(it.node, f"{it} got no response", it.id) for it in self.open_requests if it.node in correct]
+
+
+class _Configuration(NamedTuple):
+    """One state that an object can be in. Each set has pairs of an open request and a response."""
+
+    state: Hashable
+    applied: frozenset[tuple[RequestId, Hashable]]
+    """The requests that have changed the state."""
+    observed: frozenset[tuple[RequestId, Hashable]]
+    """The responses that the other requests could have had without changing it."""
+
+
+class Linearizability(Safety, ABC):
+    """Each request seems to take effect at one instant before its response (Herlihy and Wing 1990).
+
+    A subclass supplies the sequential specification. The checker keeps all states that the object can be in, as in the
+    just-in-time algorithm of Lowe 2017, "Testing for linearizability". A request without a response may take effect
+    at any later time, or never.
+    """
+
+    initial: Hashable = None
+    """The initial state of each object."""
+
+    ignored: ClassVar[Sequence[str]] = ()
+    """The operations that the specification does not cover, such as `["Size"]`. They must not change an object."""
+
+    configurations_max: ClassVar[int] = 20_000
+    """The number of states beyond which a run is inconclusive."""
+
+    @abstractmethod
+    def apply(self, state: Any, request: Request) -> tuple[Hashable, Any]:
+        """Returns the next state and the response. States must be immutable."""
+
+    def key(self, request: Request) -> Hashable:
+        """Returns the object that a request accesses. Objects are checked separately, which is much faster."""
+        return None
+
+    def _ignores(self, request: Request) -> bool:
+        return request.operation in self.ignored
+
+    def start(self) -> None:
+        """Starts with no objects."""
+        self._objects: dict[Hashable, tuple[list[Request], set[_Configuration]]] = {}
+
+    def on_request(self, request: Request) -> None:
+        """Adds the request to those that may take effect."""
+        if self._ignores(request):
+            return
+        initial = _Configuration(self.initial, frozenset(), frozenset())
+        waiting, configurations = self._objects.get(self.key(request), ([], {initial}))
+        self._objects[self.key(request)] = [*waiting, request], configurations
+
+    def on_response(self, request: Request, value: Any) -> None:
+        """Keeps the configurations in which the request has taken effect with this response."""
+        waiting, configurations = self._objects[self.key(request)]
+        answerable = {it.id for it in waiting if it == request or self._cluster.requests[it.node].get(it.id[2]) == it}
+        target, kept, seen = (request.id, _freeze(value)), set(), set()
+        legal: set[Hashable] = set()
+
+        @functools.cache
+        def transitions(state: Hashable) -> list[tuple[RequestId, Hashable, Hashable]]:
+            results = ((it.id, *self.apply(state, it)) for it in waiting)
+            return [(key, after, _freeze(response)) for key, after, response in results]
+
+        # The flag is set if a kept predecessor can reach the configuration later.
+        stack = [(it, False) for it in configurations]
+        while stack:
+            (state, applied, observed), is_implied = stack.pop()
+            done = dict(applied)
+            moves = [it for it in transitions(state) if it[0] not in done]
+            observed |= {(key, response) for key, after, response in moves if after == state and key in answerable}
+            if (state, applied, observed, is_implied) in seen:
+                continue
+            seen.add((state, applied, observed, is_implied))
+            if len(seen) > self.configurations_max:
+                raise Inconclusive(f"{len(waiting)} requests for one object overlap, which is too many to check")
+            legal.update(response for key, response in applied | observed if key == request.id)
+            if target in applied or (target in observed and not is_implied):
+                kept.add(_Configuration(state, _without(applied, request.id), _without(observed, request.id)))
+            for key, after, response in moves if request.id not in done else ():
+                if after != state:
+                    entry = (key, response if key in answerable else None)
+                    stack.append(
+                        (_Configuration(after, applied | {entry}, _without(observed, key)), target in observed)
+                    )
+        self._objects[self.key(request)] = [it for it in waiting if it != request], kept
+        if not kept:
+            raise AssertionError(f"{request} returned {value!r} instead of {' or '.join(sorted(map(repr, legal))[:5])}")
+
+
+def _without(pairs: frozenset[tuple[RequestId, Hashable]], request: RequestId) -> frozenset[tuple[RequestId, Hashable]]:
+    return frozenset(it for it in pairs if it[0] != request)
+
+
+def _freeze(value: Any) -> Hashable:
+    """Returns a hashable value that is equal for equal responses."""
+    if isinstance(value, dict):
+        return frozenset((key, _freeze(item)) for key, item in value.items())
+    if isinstance(value, (list, tuple)):
+        return tuple(map(_freeze, value))
+    return frozenset(value) if isinstance(value, set) else value

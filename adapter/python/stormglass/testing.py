@@ -1,0 +1,521 @@
+"""Runs simulations from tests. It works with pytest, and with plain function calls."""
+
+from __future__ import annotations
+
+import contextlib
+import functools
+import inspect
+import json
+import os
+import shutil
+import subprocess
+import sys
+import sysconfig
+import traceback
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Any, NamedTuple, TypedDict, TypeVar
+
+from ._values import unpack, unpack_fields
+from .node import Node
+
+if sys.version_info >= (3, 11):
+    from typing import Unpack
+else:
+    from typing import TYPE_CHECKING
+
+    if TYPE_CHECKING:
+        from typing_extensions import Unpack
+
+__all__ = ["Output", "Overrides", "Simulation", "SimulationFailure", "Summary", "check", "explore", "run", "simulate"]
+
+_T = TypeVar("_T")
+
+
+class Overrides(TypedDict, total=False):
+    """Changes of a scenario file."""
+
+    node: str | type[Node]
+    """The node class, or its file relative to the test."""
+    variant: str
+    """The name of a variant."""
+    params: Mapping[str, Any]
+    """Values of the scenario's parameters."""
+    set: Mapping[str, Any]
+    """Values of fields by path, as in `{"network.loss": 0.2, "stop.at": "5s"}`. Strings are as for `--set`."""
+    expect: Sequence[str]
+    """Further assertions, such as "max(memory) <= 2KiB"."""
+
+
+@dataclass
+class _Options:
+    """The settings of the pytest plug-in."""
+
+    node: str | None = None
+    seed: int | None = None
+    test_id: str | None = None
+    uncaptured: Callable[[], contextlib.AbstractContextManager[Any]] = contextlib.nullcontext
+
+
+_options = _Options()
+
+
+class SimulationFailure(AssertionError):
+    """A simulation has not passed. The message is the simulator's report."""
+
+
+class _Interrupted(BaseException):
+    """The simulator has rejected an action, or a node has failed. The report has the reason."""
+
+
+class Summary(NamedTuple):
+    """A short description of a node's state."""
+
+    phase: str
+    detail: str
+
+
+@dataclass(frozen=True)
+class Output:
+    """An output or a response of a node. `output["index"]` returns one of its fields."""
+
+    time: float
+    node: int
+    kind: str
+    """The name, such as "Committed" on a built-in port. A response of a Python operation has the kind "response"."""
+    value: Any
+    """A dictionary of the fields, or the only value."""
+    text: str = field(repr=False)
+    """The text in traces."""
+
+    def __getitem__(self, name: str) -> Any:
+        """Returns a field."""
+        return self.value[name]
+
+
+class Simulation:
+    """A paused run. Time passes only in its methods, and is in seconds.
+
+    A request or a fault takes effect in the next nanosecond in which no other event is due. An invalid action fails the
+    test, and so does running beyond the scenario's `stop.at`.
+
+    Attributes:
+        seed: The seed of this run.
+        nodes: All nodes, including those that are down.
+        outputs: All outputs and responses so far, oldest first.
+        timeout: The default of `within`.
+    """
+
+    def __init__(self, server: _Server, begin: dict[str, Any]) -> None:
+        """Connects to a run whose nodes have started."""
+        self.seed: int = begin["begin"]
+        self.nodes = range(begin["nodes"])
+        self.outputs: list[Output] = []
+        self.timeout = 10.0
+        self._server, self._is_python = server, begin["protocol"] == "Python"
+        self._unselected: list[Output] = []
+        self._responses: dict[int, Output] = {}
+        # Whether a condition has read a value that can change without an output.
+        self._needs_polling = False
+        self._act("run_until", 0)
+
+    @property
+    def now(self) -> float:
+        """The virtual time."""
+        self._needs_polling = True
+        return self._now / 1e9
+
+    @property
+    def up(self) -> list[int]:
+        """The nodes that are running."""
+        return [node for node in self.nodes if self._statuses[node][0]]
+
+    def summary(self, node: int) -> Summary:
+        """Returns the summary of a node. Both fields are empty if the node is down or has no summary."""
+        return Summary(**self._statuses[self.nodes.index(node)][1] or {"phase": "", "detail": ""})
+
+    def messages_from(self, node: int) -> int:
+        """Returns the number of messages that a node has sent to other nodes, including those of its links."""
+        self._needs_polling = True
+        return int(self._act("measure", self.nodes.index(node))[0])
+
+    def state_size(self, node: int) -> int:
+        """Returns the size of a node's attributes, timers, links and disk in bytes, as in the `memory` gauge.
+
+        Raises:
+            ValueError: The node is down, or its state is opaque.
+        """
+        self._needs_polling = True
+        size = self._act("measure", self.nodes.index(node))[1]
+        if size is None:
+            raise ValueError(f"node {node} is down, or its state cannot be measured")
+        return int(size)
+
+    def choose(self, items: Iterable[_T]) -> _T:
+        """Returns one of the items. The choice depends only on the seed and on the number of earlier choices."""
+        # The order of a set of strings differs between processes.
+        ordered: list[_T] = sorted(items, key=repr) if isinstance(items, (set, frozenset)) else list(items)
+        if not ordered:
+            raise ValueError("`choose` needs at least one item")
+        return ordered[int(self._act("choose", len(ordered)))]
+
+    def run_for(self, duration: float) -> None:
+        """Lets time pass."""
+        __tracebackhide__ = True
+        self._act("run_until", self._deadline(duration))
+
+    def wait_until(self, condition: Callable[[], object], within: float | None = None) -> None:
+        """Runs until a condition on this simulation holds, and fails the test after `within`."""
+        __tracebackhide__ = True
+        self.wait_for(lambda: True if condition() else None, within)
+
+    def wait_for(self, select: Callable[[], _T | None], within: float | None = None) -> _T:
+        """Runs until `select` returns a value other than `None`, and returns that value."""
+        __tracebackhide__ = True
+        return self._poll(select, within, lambda: "the condition did not hold")
+
+    def wait_for_output(self, matches: Callable[[Output], object], within: float | None = None) -> Output:
+        """Returns the first output that matches. Earlier outputs count too, unless they were returned or skipped."""
+        __tracebackhide__ = True
+        position = 0
+
+        def select() -> Output | None:
+            nonlocal position
+            while position < len(self._unselected):
+                if matches(self._unselected[position]):
+                    return self._unselected.pop(position)
+                position += 1
+            return None
+
+        def problem() -> str:
+            latest = {it.kind: it for it in self._unselected}
+            return "".join(["no matching output occurred", *(f"\nother output: {it}" for it in latest.values())])
+
+        return self._poll(select, within, problem)
+
+    def skip_outputs(self) -> None:
+        """Makes `wait_for_output` ignore all outputs so far."""
+        self._unselected.clear()
+
+    def request(self, node: int, operation: str, /, *arguments: Any, **fields: Any) -> int:
+        """Passes an operation to a node, as in `request(0, "Put", key="a", value=1)`. A node that is down misses it.
+
+        An operation without arguments may also be in scenario syntax. Returns a handle for `response`.
+        """
+        __tracebackhide__ = True
+        return int(self._act("request", (self.nodes.index(node), _constructor(operation, arguments, fields))))
+
+    def has_response(self, request: int) -> bool:
+        """Returns whether a request has had its response."""
+        return request in self._responses
+
+    def response(self, request: int, within: float | None = None) -> Any:
+        """Waits for the response to a request, and returns its value."""
+        __tracebackhide__ = True
+        return self._poll(lambda: self._responses.get(request), within, lambda: "the request got no response").value
+
+    def call(self, node: int, operation: str, /, *arguments: Any, **fields: Any) -> Any:
+        """Combines `request` and `response`."""
+        __tracebackhide__ = True
+        return self.response(self.request(node, operation, *arguments, **fields))
+
+    def inject(self, fault: str) -> int:
+        """Starts a fault in scenario syntax, such as `Pause(node: 1, for: "2s")`. Returns a handle for `end`."""
+        __tracebackhide__ = True
+        return int(self._act("inject", fault))
+
+    def crash(self, node: int) -> int:
+        """Crashes a node, which restarts from its disk when the fault ends."""
+        __tracebackhide__ = True
+        return self.inject(f"Crash(node: {node})")
+
+    def partition(self, group: Iterable[int]) -> int:
+        """Partitions some nodes from all others."""
+        __tracebackhide__ = True
+        inside = sorted(group)
+        return self.inject(f"Partition(groups: [{inside}, {[it for it in self.nodes if it not in inside]}])")
+
+    def end(self, fault: int) -> None:
+        """Ends a fault. For example, a crashed node restarts and a partition heals."""
+        __tracebackhide__ = True
+        self._act("end", fault)
+
+    def _deadline(self, duration: float) -> int:
+        if not 0 <= duration < 1e9:
+            raise ValueError(f"{duration!r} is not a number of seconds")
+        return self._now + round(duration * 1e9)
+
+    def _poll(self, select: Callable[[], _T | None], within: float | None, problem: Callable[[], str]) -> _T:
+        __tracebackhide__ = True
+        within = self.timeout if within is None else within
+        deadline = self._deadline(within)
+        while True:
+            self._needs_polling, before = False, self._now
+            selected = select()
+            if selected is not None:
+                return selected
+            if self._now >= deadline:
+                headline, *details = problem().split("\n")
+                raise AssertionError("\n".join([f"{headline} within {within:g}s", *details]))
+            # A condition that issues requests has let time pass.
+            self._act("step" if self._needs_polling or self._now != before else "await_change", deadline)
+
+    def _act(self, action: str, argument: Any) -> Any:
+        __tracebackhide__ = True
+        self._server.send({action: argument})
+        reply = self._server.receive()
+        self._now: int = reply["now"]
+        self._statuses: list[Any] = reply["state"]
+        for raw in reply["outputs"]:
+            kind, value, text = (raw["indication"][name] for name in ("kind", "value", "text"))
+            if self._is_python and kind == "Output":
+                kind, value = value[0], unpack_fields(value[1])
+            elif self._is_python and kind == "Response":
+                kind, value = "response", unpack(value[2])
+            output = Output(raw["time"] / 1e9, raw["node"], kind, value, text)
+            self.outputs.append(output)
+            self._unselected.append(output)
+            if raw["request"] is not None:
+                self._responses[raw["request"]] = output
+        if reply["error"] is not None:
+            raise _Interrupted(reply["error"])
+        return reply["result"]
+
+
+class _Server:
+    """The process `stormglass script`."""
+
+    def __init__(self, process: subprocess.Popen[bytes]) -> None:
+        assert process.stdin
+        assert process.stdout
+        self.process, self.input, self.output = process, process.stdin, process.stdout
+        self.unread_text = ""
+
+    def send(self, line: Any) -> None:
+        self.input.write(json.dumps(line).encode() + b"\n")
+        self.input.flush()
+
+    def receive(self) -> dict[str, Any]:
+        """Returns the next reply, and serves the terminal of the nodes until then."""
+        while line := self.output.readline():
+            reply: dict[str, Any] = json.loads(line)
+            if "write" in reply:
+                self.unread_text += reply["write"]
+            elif "read_line" in reply:
+                with _options.uncaptured():
+                    self.show()
+                    self.send(sys.stdin.readline())
+            else:
+                self.show()
+                return reply
+        raise RuntimeError("the simulator has ended unexpectedly; see its standard error")
+
+    def show(self) -> None:
+        if self.unread_text:
+            print(self.unread_text, end="", flush=True)
+            self.unread_text = ""
+
+
+def simulate(
+    scenario: str | os.PathLike[str], *, seeds: int | Iterable[int] = 20, **overrides: Unpack[Overrides]
+) -> Callable[[Callable[..., object]], Callable[..., None]]:
+    """Returns a decorator that runs a test once for each seed. The test has a parameter `sim`, a `Simulation`.
+
+    The test's requests and faults are recorded as entries of the scenario. When the test returns, the run continues to
+    `stop.at`, and the scenario's assertions are checked. The first failure ends the test and saves its recording.
+
+    Args:
+        scenario: A scenario file, relative to the test.
+        seeds: The seeds, or their number.
+        overrides: Changes of the scenario.
+    """
+    listed = list(range(1, seeds + 1) if isinstance(seeds, int) else seeds)
+
+    def decorate(test: Callable[..., object]) -> Callable[..., None]:
+        signature = inspect.signature(test)
+        if "sim" not in signature.parameters or inspect.iscoroutinefunction(test) or inspect.isgeneratorfunction(test):
+            raise TypeError(f"`{test.__name__}` must be an ordinary function with a parameter `sim`")
+
+        @functools.wraps(test)
+        def run_seeds(*arguments: Any, **fixtures: Any) -> None:
+            __tracebackhide__ = True
+            command = _command("script", scenario, inspect.getfile(inspect.unwrap(test)), overrides)
+            if _options.test_id:
+                command.append(f"--rerun=pytest {_options.test_id} --stormglass-seed")
+            with _start(command, stdin=subprocess.PIPE) as process:
+                server = _Server(process)
+                server.send(listed if _options.seed is None else [_options.seed])
+                _serve(server, lambda sim: test(*arguments, sim=sim, **fixtures))
+
+        # pytest would otherwise look for a fixture named `sim`.
+        others = [it for it in signature.parameters.values() if it.name != "sim"]
+        vars(run_seeds)["__signature__"] = signature.replace(parameters=others)
+        return run_seeds
+
+    return decorate
+
+
+def _serve(server: _Server, test: Callable[[Simulation], object]) -> None:
+    __tracebackhide__ = True
+    failure: BaseException | None = None
+    while "begin" in (reply := server.receive()):
+        failure = None
+        try:
+            test(Simulation(server, reply))
+        except (Exception, _Interrupted) as error:
+            failure = error
+        except BaseException as error:
+            # `pytest.fail` does not raise an `Exception`.
+            if type(error).__name__ != "Failed":
+                raise
+            failure = error
+        server.send({"finish": failure and _describe(failure)})
+    server.process.wait()
+    if reply["has_passed"]:
+        return
+    report = reply["report"].rstrip()
+    if failure is None or isinstance(failure, _Interrupted):
+        raise SimulationFailure(report).with_traceback(failure.__traceback__ if failure else None)
+    # The original exception keeps its frames, for `--pdb`.
+    if sys.version_info >= (3, 11):
+        failure.add_note(f"\n{report}")
+        raise failure
+    raise SimulationFailure(report).with_traceback(failure.__traceback__) from failure
+
+
+def _describe(failure: BaseException) -> tuple[str, str | None]:
+    """Returns the first line of an exception, and the last line of the test that it has passed."""
+    frames = [it for it in traceback.extract_tb(failure.__traceback__) if it.filename != __file__]
+    own = [it for it in frames if it.filename == frames[0].filename]
+    message = str(failure) if isinstance(failure, _Interrupted) else str(failure).partition("\n")[0]
+    location = f"{os.path.basename(own[-1].filename)}:{own[-1].lineno}" if own else None
+    return (message or type(failure).__name__).encode(errors="backslashreplace").decode(), location
+
+
+def run(scenario: str | os.PathLike[str], **overrides: Unpack[Overrides]) -> str:
+    """Runs a scenario once, like `stormglass run`, and returns the report.
+
+    Raises:
+        SimulationFailure: The run has not passed.
+    """
+    __tracebackhide__ = True
+    return _require_pass(_command("run", scenario, sys._getframe(1).f_code.co_filename, overrides))
+
+
+def check(
+    scenario: str | os.PathLike[str],
+    *,
+    seeds: int = 1000,
+    chaos: bool | Sequence[str] = True,
+    **overrides: Unpack[Overrides],
+) -> str:
+    """Searches for a failure and shrinks it, like `stormglass check --fail-fast`. Returns the report.
+
+    Args:
+        scenario: A scenario file, relative to the test.
+        seeds: The number of runs.
+        chaos: Whether to inject random faults, or their families, such as `["crashes", "partitions"]`.
+        overrides: Changes of the scenario.
+
+    Raises:
+        SimulationFailure: The search has found a failure, or is inconclusive.
+    """
+    __tracebackhide__ = True
+    families = "all" if isinstance(chaos, bool) else chaos if isinstance(chaos, str) else ",".join(chaos)
+    command = _command("check", scenario, sys._getframe(1).f_code.co_filename, overrides)
+    flags = ["--fail-fast", f"--seeds={seeds}", *([f"--chaos={families}"] if chaos else [])]
+    return _require_pass([*command, *flags, f"--output={_failures_directory(command + flags)}"])
+
+
+def explore(
+    scenario: str | os.PathLike[str],
+    *,
+    crashes: int | None = None,
+    restarts: int | None = None,
+    losses: int | None = None,
+    duplicates: int | None = None,
+    timers: int | None = None,
+    **overrides: Unpack[Overrides],
+) -> str:
+    """Checks every execution within bounds, like `stormglass explore`, whose defaults it has. Returns the report.
+
+    Raises:
+        SimulationFailure: An execution violates a property, or the result is inconclusive.
+    """
+    __tracebackhide__ = True
+    bounds = {"crashes": crashes, "restarts": restarts, "losses": losses, "duplicates": duplicates, "timers": timers}
+    command = _command("explore", scenario, sys._getframe(1).f_code.co_filename, overrides)
+    command += [f"--{name}={bound}" for name, bound in bounds.items() if bound is not None]
+    return _require_pass([*command, f"--output={_failures_directory(command)}"])
+
+
+def _failures_directory(command: list[str]) -> str:
+    """Returns a directory for each search, because a search first repeats the failures that it finds there."""
+    import zlib
+
+    return os.path.join("runs", "failures", f"{zlib.crc32(repr(command[1:]).encode()):08x}")
+
+
+def _require_pass(command: list[str]) -> str:
+    __tracebackhide__ = True
+    with _start(command, stdin=subprocess.DEVNULL, stderr=subprocess.STDOUT) as process:
+        report = process.communicate()[0].decode(errors="replace")
+    if process.returncode != 0:
+        raise SimulationFailure(report.rstrip())
+    return report
+
+
+@contextlib.contextmanager
+def _start(command: list[str], **streams: Any) -> Iterator[subprocess.Popen[bytes]]:
+    environment = {"STORMGLASS_PYTHON": sys.executable, **os.environ}
+    with subprocess.Popen(command, stdout=subprocess.PIPE, env=environment, **streams) as process:
+        try:
+            yield process
+        finally:
+            process.kill()
+
+
+def _command(name: str, scenario: str | os.PathLike[str], test_file: str, overrides: Overrides) -> list[str]:
+    if unknown := overrides.keys() - Overrides.__annotations__.keys():
+        raise TypeError(f"unknown argument `{min(unknown)}`; set a field of the scenario with `set={{path: value}}`")
+    search_path = os.pathsep.join([sysconfig.get_path("scripts"), os.environ.get("PATH", "")])
+    executable = os.environ.get("STORMGLASS") or shutil.which("stormglass", path=search_path)
+    if executable is None:
+        raise FileNotFoundError(
+            "the command `stormglass` is not on the PATH; install it, or set STORMGLASS to its path"
+        )
+    directory = Path(test_file).absolute().parent
+    path = directory / scenario
+    shown = path.relative_to(Path.cwd()) if path.is_relative_to(Path.cwd()) else path
+    command = [executable, name, str(shown) if path.exists() else os.fspath(scenario)]
+    fields, node = dict(overrides.get("set", {})), _options.node or overrides.get("node")
+    if node is not None:
+        file = str(directory / node) if isinstance(node, str) else f"{inspect.getfile(node)}:{node.__name__}"
+        fields["protocol.node"] = _literal(file.removeprefix(os.path.join(path.parent, "")))
+    if "variant" in overrides:
+        command.append(f"--variant={overrides['variant']}")
+    for flag, values in [("--set", fields), ("--param", overrides.get("params", {}))]:
+        command += [f"{flag}={key}={it if isinstance(it, str) else _literal(it)}" for key, it in values.items()]
+    expect = overrides.get("expect", ())
+    return command + [f"--expect={it}" for it in ([expect] if isinstance(expect, str) else expect)]
+
+
+def _constructor(name: str, arguments: Sequence[Any], fields: Mapping[str, Any]) -> str:
+    items = [*map(_literal, arguments), *(f"{key}: {_literal(value)}" for key, value in fields.items())]
+    return f"{name}({', '.join(items)})" if items else name
+
+
+def _literal(value: Any) -> str:
+    """Formats a JSON value in scenario syntax."""
+    if isinstance(value, str):
+        return '"' + "".join(c if c.isprintable() and c not in '"\\' else f"\\u{{{ord(c):x}}}" for c in value) + '"'
+    if isinstance(value, bool):
+        return str(value).lower()
+    if value is None or isinstance(value, (int, float)):
+        return repr(value)
+    if isinstance(value, (list, tuple)):
+        return f"[{', '.join(map(_literal, value))}]"
+    if isinstance(value, dict):
+        return f"{{{', '.join(f'{_literal(key)}: {_literal(item)}' for key, item in value.items())}}}"
+    raise TypeError(f"a scenario cannot contain a value of type {type(value).__name__}")

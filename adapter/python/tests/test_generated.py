@@ -1,0 +1,198 @@
+"""Checks the rules of values, histories and linearizability on generated inputs."""
+
+import itertools
+import random
+
+import pytest
+
+from stormglass import Linearizability, Node, _state, _step, operation
+from stormglass._values import pack
+from stormglass.node import _Context
+from stormglass.properties import _Cluster
+from stormglass.testing import simulate
+
+
+def generate_value(rng, depth=3, is_hashable=False):
+    scalars = [None, True, False, 0, -1, 2**63, -(2**63), 3**90, -(3**90), 0.1, -0.0, float("inf"), 1e-320]
+    scalars += ["", "None", 'a"\\\n\0', "é🦀", b"", b"\xff\0"]
+    kind = rng.choice([None, tuple, frozenset] if is_hashable else [None, list, tuple, set, frozenset, dict])
+    if depth == 0 or kind is None:
+        return rng.choice(scalars)
+    has_keys = is_hashable or kind in (set, frozenset, dict)
+    items = [generate_value(rng, depth - 1, has_keys) for _ in range(rng.randrange(4))]
+    return {key: generate_value(rng, depth - 1) for key in items} if kind is dict else kind(items)
+
+
+def canonical(value):
+    if isinstance(value, (set, frozenset)):
+        return type(value), sorted(repr(canonical(it)) for it in value)
+    if isinstance(value, (list, tuple, dict)):
+        return type(value), [canonical(it) for it in (value.items() if isinstance(value, dict) else value)]
+    return repr(value)
+
+
+class Courier(Node):
+    """Passes a value through a message, a timer, the disk and a restart."""
+
+    def start(self):
+        if "value" in self.disk:
+            self.output("recovered", value=self.disk["value"])
+
+    @operation
+    def ship(self, seed):
+        self.send(1, "parcel", value=generate_value(random.Random(seed)))
+
+    @operation
+    def echo(self, value):
+        return value
+
+    def on_parcel(self, sender, value):
+        self.after(0.001, self.store, value)
+
+    def store(self, value):
+        self.disk["value"] = value
+
+
+def test_values_keep_their_types(project):
+    project.scenario("")
+
+    @simulate(project.path / "s.ron", node=Courier, seeds=10)
+    def test(sim):
+        for seed in range(20 * sim.seed, 20 * sim.seed + 20):
+            sim.call(0, "Ship", seed)
+            sim.run_for(0.1)
+            sim.end(sim.crash(1))
+            output = sim.wait_for_output(lambda it: it.kind == "recovered")
+            assert canonical(output["value"]) == canonical(generate_value(random.Random(seed)))
+        value = {"a": [None, True, -3, 2**63, 0.5, 1e300, 'é"\\\n\0'], "b": {}}
+        assert sim.call(0, "Echo", value=value) == value
+
+    test()
+
+
+class Wanderer(Node):
+    """Uses every kind of input, but only after a while, so that runs share the start of their histories."""
+
+    def start(self):
+        self.count = 0
+        self.steps = (it * it for it in itertools.count())
+
+    @operation
+    def poke(self, hops):
+        self.on_hop(self.id, hops)
+
+    def on_hop(self, sender, hops):
+        self.count += 1
+        choice = next(self.steps)
+        if self.count > 4:
+            choice += self.random.randrange(5) + int(self.now * 1000) + int(self.wall_time)
+            self.disk["count"] = self.count
+        print("hop", hops)
+        self.output("visit", choice=choice, earlier=self.disk.get("count"))
+        if hops:
+            self.after(0.001, self.forward, self.nodes[choice % 3], hops - 1, jitter=0.01)
+
+    def forward(self, to, hops):
+        self.send(to, "hop", hops=hops)
+
+
+def test_cached_steps_equal_computed_steps(project):
+    """A test's own run calls every handler, and its recording runs from the cache. Their fingerprints must agree."""
+    project.scenario('network: (latency: Uniform(min: "1ms", max: "9ms"), duplicate: 0.1)', 3)
+
+    @simulate(project.path / "s.ron", node=Wanderer, seeds=150)
+    def test(sim):
+        for _ in range(4):
+            node = sim.choose(sim.nodes)
+            sim.request(node, "Poke", sim.choose(range(5)))
+            sim.run_for(sim.choose([0, 0.01, 0.1]))
+            if sim.choose([False, False, True]):
+                sim.end(sim.crash(node))
+
+    test()
+
+
+def identity(**attributes):
+    node = Node()
+    node._context = _Context(0, 2, None, 0, None)
+    vars(node).update(attributes)
+    return _state.identity(node, {})
+
+
+def test_only_equal_states_have_one_identity():
+    known = {}
+    for seed in range(5000):
+        value = generate_value(random.Random(seed), 2)
+        assert identity(x=value) == identity(x=generate_value(random.Random(seed), 2))
+        assert known.setdefault(identity(x=value), canonical(value)) == canonical(value)
+
+
+def test_identity_sees_aliases_closures_and_objects():
+    class Slotted:
+        __slots__ = ("x",)
+
+        def __init__(self, x):
+            self.x = x
+
+    def adder(n):
+        return lambda x: x + n
+
+    shared = []
+    assert identity(a=shared, b=shared) != identity(a=[], b=[])
+    for make in (Slotted, adder, random.Random, lambda n: iter(range(n))):
+        assert identity(a=make(1)) == identity(a=make(1)) != identity(a=make(2))
+    assert identity(a=(it for it in shared)).startswith("?")
+
+
+class CompareAndSet(Linearizability):
+    initial = 0
+
+    def apply(self, state, request):
+        if request.operation == "Read":
+            return state, state
+        return (request["new"], True) if state == request["old"] else (state, False)
+
+
+def is_linearizable(calls, state=0):
+    """Tries every order. A call is (start, end, old, new, response), and an open one has no end."""
+    if all(end is None for _, end, *_ in calls):
+        return True
+    for index, (start, end, old, new, response) in enumerate(calls):
+        if all(other[1] is None or other[1] > start for other in calls):
+            after, result = (state, state) if old is None else (new, True) if state == old else (state, False)
+            if (end is None or result == response) and is_linearizable(calls[:index] + calls[index + 1 :], after):
+                return True
+    return False
+
+
+def test_linearizability_agrees_with_brute_force(monkeypatch):
+    verdicts = []
+    for seed in range(3000):
+        rng, checker, step = random.Random(seed), CompareAndSet(), _step.Step((0, 0), int)
+        monkeypatch.setattr(_step, "current", step)
+        checker._cluster = _Cluster(7)
+        checker._handle("watch")
+        calls, waiting = [], []
+        for time in range(12):
+            if len(calls) < 7 and (not waiting or rng.random() < 0.5):
+                old, new = rng.choice([None, 0, 1]), rng.randrange(3)
+                checker._handle(
+                    "requested",
+                    len(calls),
+                    ("Read" if old is None else "Cas", [("old", pack(old)), ("new", pack(new))]),
+                )
+                waiting.append(len(calls))
+                calls.append([time, None, old, new, None])
+            elif waiting:
+                node = waiting.pop(rng.randrange(len(waiting)))
+                if rng.random() < 0.2:
+                    checker._handle("crashed", node)
+                    continue
+                calls[node][1], calls[node][4] = (
+                    time,
+                    rng.randrange(2) if calls[node][2] is None else rng.random() < 0.5,
+                )
+                checker._handle("responded", node, 0, pack(calls[node][4]))
+        verdicts.append(all(effect == "Checked" for effect in step.effects))
+        assert verdicts[-1] == is_linearizable(calls), seed
+    assert sum(verdicts) / len(verdicts) == pytest.approx(0.5, abs=0.45)

@@ -1,0 +1,32 @@
+"""Saves the files of the guide, and runs its commands."""
+
+import re
+
+import pytest
+
+
+@pytest.mark.parametrize("page", ["python.md", "python-tests.md"])
+def test_commands(project, repository, page):
+    text, count = (repository / "docs" / page).read_text(encoding="utf-8"), 0
+    for before, language, block in re.findall(r"([^\n]*)\n\n```(\w+)\n(.*?)```", text, re.DOTALL):
+        if language == "sh":
+            for line in block.splitlines():
+                command, fails, _ = line.partition("# fails")
+                project.run(command, 1 if fails else 0)
+                count += 1
+        elif (project.path / (name := re.findall("`([^`]+)`:$", before)[0])).exists():
+            assert block in (project.path / name).read_text()
+        else:
+            project.write(name, block)
+    assert count > 0
+
+
+def test_the_readme_shows_the_template_whose_tests_pass(project, repository):
+    project.run("stormglass new node relay")
+    files = "".join(path.read_text() for path in (project.path / "relay").glob("*.py"))
+    blocks = re.findall(r"```python\n(.*?)```", (repository / "README.md").read_text(encoding="utf-8"), re.DOTALL)
+    assert len(blocks) == 2
+    assert all(block in files for block in blocks)
+    project.run("pytest relay", 0, "2 passed")
+    project.write("lazy.py", (project.path / "relay/node.py").read_text().replace("relay = True", "relay = False"))
+    project.run("pytest relay --stormglass-node lazy.py", 1, "agreement")
