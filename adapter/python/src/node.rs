@@ -38,6 +38,7 @@ pub struct Timer {
 
 impl Timer {
     fn new(method: Name, arguments: &[Value]) -> Timer {
+        let arguments = Vec::from_iter(arguments.iter().map(Value::canonical));
         let (mut text, mut label) = (String::new(), [0; 24]);
         summarize_into(
             &mut text,
@@ -46,7 +47,7 @@ impl Timer {
         );
         // A longer text is truncated.
         let _ = (&mut label[..]).write(text.as_bytes());
-        Timer { method, arguments_hash: digest(arguments).hash, label }
+        Timer { method, arguments_hash: digest(arguments.as_slice()).hash, label }
     }
 }
 

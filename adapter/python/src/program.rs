@@ -8,7 +8,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use kernel::property::{Metric, PropertyInfo, PropertyKind};
 use kernel::protocol_spec::{Declarations, Permit};
 use kernel::settings::MarkInfo;
-use kernel::settings::metadata::Choices;
+use kernel::settings::metadata::{Choices, TypeHint};
 use serde::{Deserialize, Serialize};
 
 use crate::interpreter::{Failure, Interpreter, Unattended, find_executable};
@@ -17,6 +17,9 @@ use crate::object::Host;
 
 /// The programs that this process has loaded. A scenario is parsed many times, and its program only once.
 static LOADED: Mutex<Vec<&'static Program>> = Mutex::new(Vec::new());
+
+/// The programs that this process could not load, each with its error.
+static FAILED: Mutex<Vec<(Source, String)>> = Mutex::new(Vec::new());
 
 thread_local! {
     /// The hosts that the objects of this thread use.
@@ -84,14 +87,6 @@ pub struct Operation {
     pub unique: Option<Name>,
 }
 
-/// The type of a parameter, as far as it determines the meaning of a string in a scenario.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
-pub enum TypeHint {
-    Number,
-    Str,
-    Other,
-}
-
 /// A subclass of `Safety` or `Liveness`.
 #[derive(Debug, Deserialize)]
 pub struct PropertyClass {
@@ -128,8 +123,18 @@ impl Program {
         lock(&LOADED).iter().copied().find(|it| it.source == *source)
     }
 
+    /// Returns the error of the last attempt to load a program.
+    pub fn find_error(source: &Source) -> Option<String> {
+        lock(&FAILED).iter().rfind(|it| it.0 == *source).map(|it| it.1.clone())
+    }
+
     /// Imports the code. Fails with the text of the error.
-    pub fn load(permit: Permit, source: Source) -> Result<&'static Program, String> {
+    pub fn load(permit: Permit, source: &Source) -> Result<&'static Program, String> {
+        Program::import(permit, source.clone())
+            .inspect_err(|it| lock(&FAILED).push((source.clone(), it.clone())))
+    }
+
+    fn import(permit: Permit, source: Source) -> Result<&'static Program, String> {
         let executable = find_executable().ok_or("Python was not found; install Python 3.9 or later, or set `STORMGLASS_PYTHON` to its path")?;
         let (interpreter, description) =
             start(permit, &executable, &source).map_err(Failure::into_message)?;

@@ -133,6 +133,12 @@ impl Property<OpenPort> for Checker {
                 (node, to_json(&("output", node, output)), false)
             }
             Observation::Crashed(node) => (node, to_json(&("crashed", node)), true),
+            // Only a node that joins late is absent before all nodes have booted. Its first start is not a restart.
+            Observation::Absent(node)
+                if moment.at == SimTime::ZERO && moment.event <= u64::from(self.nodes) =>
+            {
+                (node, to_json(&("unstarted", node)), true)
+            }
             Observation::Recovered(node) => (node, to_json(&("recovered", node)), false),
             Observation::Omitted(node) => (node, to_json(&("omitted", node)), true),
             Observation::Byzantine(node) | Observation::Excluded(node) => {

@@ -16,7 +16,7 @@ use crate::name::Name;
 use crate::node::Process;
 use crate::object::Object;
 use crate::open_port::{OpenPort, Request};
-use crate::program::{PortName, Program, PropertyClass, Source, TypeHint};
+use crate::program::{PortName, Program, PropertyClass, Source};
 use crate::property::Checker;
 
 /// The parameters that every Python protocol has.
@@ -90,7 +90,11 @@ fn load_program(
     let directory = dunce::canonicalize(&directory).unwrap_or(directory);
     let source = Source { directory, node, properties, busy_timeout: busy_timeout.as_nanos() };
     Program::find(&source).or_else(|| {
-        Program::load(reader.request_permit(&files)?, source).map_err(|it| report(reader, it)).ok()
+        // Text from the playground has no permit, but shows the error of the user's own file.
+        let result = Program::find_error(&source)
+            .map(Err)
+            .or_else(|| Some(Program::load(reader.request_permit(&files)?, &source)))?;
+        result.map_err(|it| report(reader, it)).ok()
     })
 }
 
@@ -179,18 +183,8 @@ fn read_request(settings: &PythonSettings, reader: &mut dyn Reader) -> Option<Re
         reader.expect_positional();
     }
     let fields = operation.parameters.iter().filter_map(|&(name, has_default, hint)| {
-        let kind = if hint == TypeHint::Str {
-            Kind::Text
-        } else {
-            Kind::Json { is_number: hint == TypeHint::Number }
-        };
-        let argument =
-            read_parameter(reader, name, "Parameter of the Python method", kind, has_default)?;
-        let value: Json = if hint == TypeHint::Str {
-            argument.take::<SpannedText>().as_str().into()
-        } else {
-            argument.take()
-        };
+        let help = "Parameter of the Python method";
+        let value: Json = read_parameter(reader, name, help, Kind::Json(hint), has_default)?.take();
         Some((name.0.into(), value.into()))
     });
     Some(Request {

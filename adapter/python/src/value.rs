@@ -33,6 +33,38 @@ pub enum Value {
 }
 
 impl Value {
+    /// Returns one representative of all values that Python considers equal to this one.
+    pub fn canonical(&self) -> Value {
+        match self {
+            Value::Bool(flag) => Value::Int(i64::from(*flag)),
+            Value::Float(bits) => {
+                let number = f64::from_bits(*bits);
+                #[expect(
+                    clippy::cast_possible_truncation,
+                    reason = "the result is used only if it is exact"
+                )]
+                let integer = number as i64;
+                if integer as f64 == number && integer < i64::MAX {
+                    Value::Int(integer)
+                } else {
+                    self.clone()
+                }
+            }
+            Value::List(items) => Value::List(items.iter().map(Value::canonical).collect()),
+            Value::Tuple(items) => Value::Tuple(items.iter().map(Value::canonical).collect()),
+            Value::Set(items) | Value::FrozenSet(items) => {
+                Value::Set(items.iter().map(Value::canonical).collect())
+            }
+            Value::Dict(entries) => {
+                let sorted = BTreeSet::from_iter(
+                    entries.iter().map(|(key, it)| (key.canonical(), it.canonical())),
+                );
+                Value::Dict(sorted.into_iter().collect())
+            }
+            _ => self.clone(),
+        }
+    }
+
     /// Hashes the types and the lengths of the containers, but no scalar.
     pub fn hash_shape(&self, hasher: &mut StableHasher) {
         let (tag, items): (u64, Vec<&Value>) = match self {

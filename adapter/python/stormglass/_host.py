@@ -137,6 +137,8 @@ class Host:
         try:
             self.dispatch(key, *event)
         finally:
+            if imported := self.shared_state.find_import():
+                raise Fatal(f"a handler has imported `{imported}`; import your own modules at the top of the file")
             if changed := self.shared_state.find_change():
                 raise Fatal(_SHARED_STATE.format(changed))
         if self.partial_line:
@@ -225,6 +227,8 @@ class Host:
             lines += [f"while handling {cause!r}:", *_format_frames(traceback.extract_tb(cause.__traceback__))[1]]
         lines += [f"printed: {line}" for line in (step.log if step else [])[-_REPORTED_LINES:]]
         message = _printable("\n    ".join([headline.replace("stormglass._guards.", ""), *lines]))
+        if "in_property" in vars(error):
+            message += f"\n    in the property {vars(error)['in_property']}"
         if self.is_replaying:
             return {"Fatal": f"a Python handler failed on inputs that it had handled before: {message}"}
         return {"Exception": {"message": message, "location": location}}

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import contextlib
+import functools
 import json
 from collections import deque
 from enum import Enum
-from types import BuiltinFunctionType, FunctionType, MethodType, ModuleType
+from types import BuiltinFunctionType, FunctionType, MemberDescriptorType, MethodType, ModuleType
 from typing import Any
 
 from .node import Disk, Node, _SeededRandom
@@ -30,7 +32,8 @@ def identity(root: Any, constants: dict[int, int]) -> str:
         hidden: Any = (context.id, context.incarnation, context.request_count, context.open_requests)
     else:
         hidden = root._cluster
-    parts, stack, seen, prefix = [], [hidden, vars(root)], {id(root): (0, root)}, ""
+    stack: list[Any] = [hidden, attributes(root)]
+    parts, seen, prefix = [], {id(root): (0, root)}, ""
     while stack:
         value = stack.pop()
         kind = type(value)
@@ -57,12 +60,30 @@ def identity(root: Any, constants: dict[int, int]) -> str:
     return prefix + " ".join(parts)
 
 
+def attributes(value: Any) -> dict[str, Any]:
+    """Returns the attributes of an instance, including those in slots."""
+    found = dict(getattr(value, "__dict__", {}))
+    for name, slot in slots(value.__class__):
+        with contextlib.suppress(AttributeError):
+            found[name] = slot.__get__(value)
+    return found
+
+
+@functools.cache
+def slots(kind: Any) -> list[tuple[str, Any]]:
+    """Returns the names and the descriptors of the slots that a class and its bases declare."""
+    classes = [it for it in kind.__mro__ if "__slots__" in vars(it) and not it.__module__.startswith("stormglass.")]
+    return [(name, it) for cls in classes for name, it in vars(cls).items() if isinstance(it, MemberDescriptorType)]
+
+
 def _contents(value: Any) -> Any:
     if isinstance(value, FunctionType):
         cells = [cell.cell_contents for cell in value.__closure__ or ()]
         return (value.__code__.co_name, value.__code__.co_firstlineno, value.__code__.co_code, value.__code__.co_names,
                 repr(value.__code__.co_consts), value.__defaults__, value.__kwdefaults__, cells)  # fmt: skip
-    if isinstance(value, (MethodType, BuiltinFunctionType)):
+    if isinstance(value, MethodType):
+        return (value.__func__, value.__self__)
+    if isinstance(value, BuiltinFunctionType):
         return (value.__name__, value.__self__)
     reduced = value.__reduce_ex__(2)
     return (
@@ -97,11 +118,9 @@ def fields(value: Any, enclosing: tuple[int, ...] = ()) -> str:
         if not any("\n" in item for item in items):
             return f"({', '.join(items)})"
     else:
-        attributes = dict(getattr(value, "__dict__", {})) if not isinstance(value, (Disk, _SeededRandom)) else {}
-        slots = () if isinstance(value, Node) else getattr(value, "__slots__", ())
-        attributes.update((name, getattr(value, name)) for name in slots if hasattr(value, name))
-        if not attributes:
+        shown = {} if isinstance(value, (Disk, _SeededRandom)) else attributes(value)
+        if not shown:
             return type(value).__name__
-        brackets, items = (f"{type(value).__name__} {{", "}"), [f"{k}: {show(v)}" for k, v in attributes.items()]
+        brackets, items = (f"{type(value).__name__} {{", "}"), [f"{k}: {show(v)}" for k, v in shown.items()]
     lines = "".join(f"\n{item},".replace("\n", "\n    ") for item in items)
     return f"{brackets[0]}{lines}\n{brackets[1]}" if items else "".join(brackets)

@@ -118,6 +118,10 @@ class _SeededRandom(random.Random):
     def random(self) -> float:
         return running().pick(self._PICK_MAX) / self._PICK_MAX
 
+    def seed(self, *_: Any, **__: Any) -> None:
+        if _step.current is not None:
+            raise TypeError("the seed of the run determines `self.random`; for another one, use `random.Random(seed)`")
+
     def gauss(self, mu: float = 0.0, sigma: float = 1.0) -> float:
         # The inherited method keeps a second sample, which another node would then receive.
         return self.normalvariate(mu, sigma)

@@ -64,6 +64,7 @@ class _Cluster:
         self.incarnations = [0] * count
         self.requests: list[dict[int, Request]] = [{} for _ in self.nodes]
         self.request_counts = [0] * count
+        self.is_listing = False
 
 
 class Property:
@@ -120,6 +121,8 @@ class Property:
         """The virtual time in seconds."""
         if not self.timed:
             raise RuntimeError("a property that reads `self.now` must declare `timed = True`")
+        if self._cluster.is_listing:
+            raise RuntimeError("`pending` cannot read `self.now`, because it is called only after an observation")
         return running().read_clock(1)
 
     def _ignores(self, request: Request) -> bool:
@@ -137,6 +140,8 @@ class Property:
             cluster.incarnations[node] += 1
             cluster.request_counts[node] = 0
             cls.on_recover(self, node)
+        elif event == "unstarted":
+            cluster.incarnations[node] = -1
         elif event == "omitted":
             cluster.omitting |= {node}
         elif event == "untrusted":
@@ -165,7 +170,10 @@ class Property:
                 type(self).start(self)
             else:
                 self._observe(event, *details)
-            for node, message, key in self.pending() if isinstance(self, Liveness) else ():
+            self._cluster.is_listing = True
+            obligations = list(self.pending()) if isinstance(self, Liveness) else []
+            self._cluster.is_listing = False
+            for node, message, key in obligations:
                 if type(node) is not int or node not in self.nodes:
                     raise ValueError(f"the first field of `Pending` must be a node, but is {node!r}")
                 step.emit({"Pending": (node, json.dumps(pack(key)), str(message))})
@@ -173,6 +181,9 @@ class Property:
             step.emit({"Violated": str(error) or f"`{traceback.extract_tb(error.__traceback__)[-1].line}` failed"})
         except Inconclusive as reason:
             step.emit({"Inconclusive": str(reason)})
+        except Exception as error:
+            vars(error)["in_property"] = type(self).__name__
+            raise
 
 
 class Safety(Property):
@@ -238,15 +249,15 @@ class Linearizability(Safety, ABC):
     def _ignores(self, request: Request) -> bool:
         return request.operation in self.ignored
 
-    def start(self) -> None:
-        """Starts with no objects."""
-        self._objects: dict[Hashable, tuple[list[Request], set[_Configuration]]] = {}
+    @functools.cached_property
+    def _objects(self) -> dict[Hashable, tuple[list[Request], set[_Configuration]]]:
+        return {}
 
     def on_request(self, request: Request) -> None:
         """Adds the request to those that may take effect."""
         if self._ignores(request):
             return
-        initial = _Configuration(self.initial, frozenset(), frozenset())
+        initial = _Configuration(_require_hashable(self.initial), frozenset(), frozenset())
         waiting, configurations = self._objects.get(self.key(request), ([], {initial}))
         self._objects[self.key(request)] = [*waiting, request], configurations
 
@@ -260,7 +271,7 @@ class Linearizability(Safety, ABC):
         @functools.cache
         def transitions(state: Hashable) -> list[tuple[RequestId, Hashable, Hashable]]:
             results = ((it.id, *self.apply(state, it)) for it in waiting)
-            return [(key, after, _freeze(response)) for key, after, response in results]
+            return [(key, _require_hashable(after), _freeze(response)) for key, after, response in results]
 
         # The flag is set if a kept predecessor can reach the configuration later.
         stack = [(it, False) for it in configurations]
@@ -286,6 +297,14 @@ class Linearizability(Safety, ABC):
         self._objects[self.key(request)] = [it for it in waiting if it != request], kept
         if not kept:
             raise AssertionError(f"{request} returned {value!r} instead of {' or '.join(sorted(map(repr, legal))[:5])}")
+
+
+def _require_hashable(state: Hashable) -> Hashable:
+    try:
+        hash(state)
+    except TypeError:
+        raise TypeError(f"the state {state!r} must be immutable; use tuples and frozensets, or a `repr`") from None
+    return state
 
 
 def _without(pairs: frozenset[tuple[RequestId, Hashable]], request: RequestId) -> frozenset[tuple[RequestId, Hashable]]:

@@ -3,7 +3,7 @@
 import pytest
 
 NODE = """
-import dataclasses, datetime, functools, itertools, logging, os, random, threading, time, uuid, warnings
+import dataclasses, datetime, functools, itertools, logging, os, queue, random, threading, time, uuid, warnings
 from random import choice
 from time import monotonic
 from stormglass import Node, operation
@@ -14,7 +14,16 @@ TABLE, COUNTER, GENERATOR, total = {"rows": [[1]]}, itertools.count(), random.Ra
 class Entry:
     term: int = 0
 
-ENTRY = Entry()
+class Slotted:
+    __slots__ = ("value",)
+
+ENTRY, SLOTTED, QUEUE = Entry(), Slotted(), queue.Queue()
+
+@functools.cache
+def cached_list(key):
+    return [key]
+
+cached_list("early")
 
 @functools.cache
 def square(x):
@@ -60,6 +69,10 @@ def run(project, statement, code, *expected, command="run", **options):
         ("raise SystemExit(0)", "SystemExit"),
         ("import json; json.dumps({1: {2}})", "not JSON serializable"),
         ("time.time()", "use `self.now`"),
+        ("time.gmtime()", "use `self.now`"),
+        ("time.strftime('%H')", "use `self.now`"),
+        ("time.thread_time_ns()", "use `self.now`"),
+        ("self.random.seed(1)", "`random.Random(seed)`"),
         ("monotonic()", "use `self.now`"),
         ("datetime.datetime.now()", "use `self.now`"),
         ("datetime.date.today()", "use `self.now`"),
@@ -83,6 +96,10 @@ def test_exception_shows_the_line(project, statement, advice):
         ("total += 1", "node.total"),
         ("TABLE['rows'][0].append(2)", "node.TABLE"),
         ("ENTRY.term += 1", "node.ENTRY.term"),
+        ("SLOTTED.value = 1", "node.SLOTTED"),
+        ("QUEUE.put(1)", "node.QUEUE.unfinished_tasks"),
+        ("cached_list('early').pop()", "a cached result of cached_list"),
+        ("cached_list('late').pop()", "a cached result of cached_list"),
         ("next(COUNTER)", "node.COUNTER"),
         ("GENERATOR.random()", "node.GENERATOR"),
         ("remember(1)", "a default argument of node.remember"),
@@ -100,6 +117,29 @@ def test_searches_do_not_pass_with_a_rare_error(project, command, code):
 def test_harmless_code_passes(project):
     statement = "square(3); random.Random(2).random(); warnings.warn('w'); import copy; self.e = copy.deepcopy(ENTRY)"
     run(project, statement, 0, command="check --check-determinism --seeds 5")
+
+
+def test_harmless_uses_of_guarded_functions_pass(project):
+    run(project, "cached_list(self.id)[0]; time.strftime('%H', time.gmtime(self.now)); QUEUE.qsize()", 0)
+
+
+def test_a_late_import_would_escape_the_hash_of_the_code(project):
+    project.write("helper.py", "")
+    run(project, "import helper", 3, "has imported `helper`")
+
+
+@pytest.mark.parametrize(
+    ("started", "canceled", "code"),
+    [
+        ("2", "4 / 2", 0),
+        ("{'a': 1, 'b': [True]}", "{'b': [1], 'a': 1}", 0),
+        ("{1}", "frozenset([1.0])", 0),
+        ("2", "2.5", 5),
+        ("[1]", "(1,)", 5),
+    ],
+)
+def test_equal_arguments_name_one_timer(project, started, canceled, code):
+    run(project, f"self.after(1, self.on_data, {started}); self.cancel(self.on_data, {canceled})", code)
 
 
 def test_wrong_fields_point_to_the_handler(project):

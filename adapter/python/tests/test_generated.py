@@ -137,6 +137,18 @@ def test_identity_sees_aliases_closures_and_objects():
     def adder(n):
         return lambda x: x + n
 
+    class Machine(Node):
+        __slots__ = ("phase",)
+        first, second = adder(1), adder(2)
+
+    def machine(phase, method):
+        node = Machine()
+        node._context, node.phase, node.next = _Context(0, 1, None, 0, None), phase, getattr(node, method)
+        return _state.identity(node, {})
+
+    assert machine(1, "first") == machine(1, "first")
+    assert len({machine(1, "first"), machine(2, "first"), machine(1, "second")}) == 3
+
     shared = []
     assert identity(a=shared, b=shared) != identity(a=[], b=[])
     for make in (Slotted, adder, random.Random, lambda n: iter(range(n))):

@@ -148,6 +148,7 @@ def test_outputs_have_their_documented_form(project, name):
         (": float", '"k/4"', "returned 0.5"),
         (": int", "-9007199254740993", "returned -9007199254740993"),
         (": str", '"k"', 'returned "k"'),
+        (": str = None", "None", "returned None"),
         ("", '"k-v"', 'returned "k-v"'),
         ("", '"1-2"', 'returned "1-2"'),
         ("", '"k"', None),

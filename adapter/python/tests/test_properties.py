@@ -11,6 +11,10 @@ class Member(Node):
     def start(self):
         self.after(self.delay, self.greet)
 
+    @operation
+    def identify(self, request):
+        self.reply(request, request)
+
     def greet(self):
         self.output("hello", side=self.random.choice("ab"))
 
@@ -40,12 +44,30 @@ class Broken(Safety):
     def on_hello(self, node, side):
         {}[side]
 
+class Expires(Liveness):
+    timed = True
+
+    def pending(self):
+        return [Pending(0, "waiting")] if self.now < 0.1 else []
+
+class SameId(Safety):
+    def on_response(self, request, value):
+        assert request.id == value
+
+class Mutable(Linearizability):
+    def start(self):
+        pass
+
+    def apply(self, state, request):
+        return [], None
+
 class Timed(Safety):
     timed = True
 
     def on_hello(self, node, side):
         assert self.now < 1, "too late"
 """
+IDENTIFY = """--set 'workload=[(at: "2s", node: 1, do: Identify)]'"""
 
 
 @pytest.mark.parametrize(
@@ -70,6 +92,18 @@ class Timed(Safety):
         ("explore --expect 'always broken'", 2, "{}[side]"),
         ("run --expect 'always timed'", 0, ""),
         ("run --expect 'always timed' --set protocol.delay=1", 1, "too late"),
+        ("run --expect 'eventually expires within 1s'", 3, "`pending` cannot read `self.now`"),
+        (f"run --expect 'always mutable' {IDENTIFY}", 3, "in the property Mutable"),
+        (f"run --expect 'always mutable' {IDENTIFY}", 3, "the state [] must be immutable"),
+        *[
+            (f"run --expect 'always same_id' {IDENTIFY} --set 'faults=[{faults}]'", 0, "")
+            for faults in [
+                'Join(node: 1, at: "1s")',
+                'Join(node: 0, at: "0s"), Join(node: 1, at: "0s")',
+                'Leave(node: 1, at: "0s"), Join(node: 1, at: "1s")',
+                'Crash(node: 1, at: "0s", for: "1s")',
+            ]
+        ],
         ("explore --expect 'always timed'", 2, "timing property"),
     ],
 )

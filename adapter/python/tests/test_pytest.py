@@ -50,7 +50,7 @@ def test_a_failed_assertion_has_its_seed_its_prints_and_two_commands(project):
         project, body, 1, "failed with seed 2 at 2", "(test_counter.py:8)", "adding a", options="--junitxml j.xml"
     )
     assert "failed with seed 2" in (project.path / "j.xml").read_text()
-    project.run(re.findall("replay     .*?(stormglass.* run .*)", report)[0], 3, "adding a")
+    project.run(re.findall("replay     .*?(stormglass.* run .*)", report)[0], 0, "adding a")
     assert project.run(re.findall("rerun      (.*)", report)[0], 1).count("adding a") == 1
 
 

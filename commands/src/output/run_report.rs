@@ -76,7 +76,7 @@ pub const NONDETERMINISM_CAUSES: &str = "likely causes: `rand::rng()` or `thread
 pub fn nondeterminism_causes(scenario: &Scenario) -> &'static str {
     match scenario.protocol.nodes {
         NodeKind::Interpreted => {
-            "likely causes: `id()`, the order of a set of objects without `__hash__`, a global iterator, a file, or state in an installed package"
+            "likely causes: a `summary` that changes the node (even by reading a `defaultdict`), `id()`, the order of a set of objects without `__hash__`, a global iterator, a file, or state in an installed package"
         }
         _ => NONDETERMINISM_CAUSES,
     }

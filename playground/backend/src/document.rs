@@ -62,7 +62,7 @@ impl Backend<'_> {
     pub(crate) fn load(&self, document: &Document) -> Outcome<(Sources, Scenario)> {
         let (sources, _, result) = self.read(document);
         if !result.unloaded_files.is_empty() {
-            return Err(self.load_error.clone().unwrap_or(NEEDS_PERMIT.to_owned()));
+            return Err(NEEDS_PERMIT.to_owned());
         }
         let mut scenario = result.scenario.ok_or_else(|| first_error(&result.diagnostics))?;
         self.opened.iter().for_each(|it| scenario.inherit_permit(it));

@@ -110,8 +110,7 @@ pub struct Backend<'a> {
     send: &'a (dyn Fn(&Reply) + Sync),
     /// The variants of the file that the user opened. A request can use only their data files and permits.
     opened: Vec<Scenario>,
-    /// The first error in that file, which may be one in the code of its protocol.
-    load_error: Option<String>,
+
     /// The command that starts this program.
     pub command: &'a str,
 }
@@ -119,7 +118,7 @@ pub struct Backend<'a> {
 impl<'a> Backend<'a> {
     /// Creates a backend that passes its replies to `send`.
     pub fn new(registry: &'a Registry, send: &'a (dyn Fn(&Reply) + Sync)) -> Self {
-        Backend { registry, send, opened: Vec::new(), load_error: None, command: "stormglass" }
+        Backend { registry, send, opened: Vec::new(), command: "stormglass" }
     }
 
     /// Shares the data files and the permit of the scenario file at `path`, whose content is `text`, with requests.
@@ -127,8 +126,7 @@ impl<'a> Backend<'a> {
         let mut sources = self.registry.sources();
         let file = sources.add_with_trust(path, text, trust);
         let base = read(&sources, file, &Overrides::default(), self.registry.entries());
-        self.load_error =
-            Some(document::first_error(&base.diagnostics)).filter(|it| !it.is_empty());
+
         self.opened.extend(base.scenario);
         for variant in base.variants {
             let overrides = Overrides {

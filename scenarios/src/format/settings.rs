@@ -56,7 +56,7 @@ impl Reader for Fields<'_> {
                 };
                 field.form(form.spanned(), |(span, text)| Value::new(spanned_text(span, &text)))
             }
-            Kind::Json { is_number } => field.form(json(*is_number), Value::new),
+            Kind::Json(hint) => field.form(json(*hint), Value::new),
             Kind::Choice(choices) => {
                 let index = |name: &str| choices.options.iter().position(|option| option.0 == name);
                 let mut names = parameter.only.to_vec();

@@ -20,7 +20,7 @@ use kernel::time::{SimDuration, SimTime};
 use crate::editor::{Change, edit, source_of};
 use crate::format::{
     DiagnosticStyle, DiskAfterCrash, FaultDuration, FaultEnd, FaultKind, FaultSpec, Overrides,
-    ResumeOrder, Scenario, Severity, Sources, StopWhen, Trust, read, render_diagnostic,
+    ResumeOrder, Scenario, Severity, Sources, Trust, read, render_diagnostic,
 };
 use crate::run::{Interruption, LiveRun, RecordedObservation};
 use crate::search::ScenarioLoader;
@@ -312,12 +312,13 @@ impl Session {
         // A script that has failed leaves its faults open, which would violate liveness properties in the remaining time.
         let shortened =
             failure.as_ref().map(|_| at.since(SimTime::ZERO).max(SimDuration::from_nanos(1)));
-        if failure.is_some() {
-            self.scenario.stop.when = StopWhen::Never;
-        }
+
         let mut recorded = |stop| {
             self.scenario.stop.at = stop;
             let mut tree = self.scenario.tree();
+            if let Some(stop) = tree.field_mut("stop").filter(|_| stop != limit) {
+                stop.set("when", RonValue::Leaf("Never".to_owned()));
+            }
             let own = tree.field("workload").into_iter().flat_map(RonValue::children).cloned();
             tree.set(
                 "workload",

@@ -1,5 +1,6 @@
 //! The form for values of any type.
 
+use kernel::settings::metadata::TypeHint;
 use serde_json::{Map, Number, Value};
 
 use super::codes::Code;
@@ -14,11 +15,13 @@ use super::resolved::RonValue;
 const EXPECTED: &str =
     "a number, a string, a boolean, `None`, a list or a map with distinct string keys";
 
-/// Returns a form for any value that JSON can represent. A string is an expression only if `is_number` is set.
-pub(crate) fn json(is_number: bool) -> Leaf<Value> {
+/// Returns a form for any value that JSON can represent.
+pub(crate) fn json(hint: TypeHint) -> Leaf<Value> {
     Leaf::new("any value", Value::Null, to_ron, move |field, raw| match raw.parse_shallow() {
-        ShallowValue::Text(text) if is_number => evaluate(field, raw, &text),
-        ShallowValue::Text(text) if mentions_only_parameters(field, &text) => {
+        ShallowValue::Text(text) if hint == TypeHint::Number => evaluate(field, raw, &text),
+        ShallowValue::Text(text)
+            if hint == TypeHint::Other && mentions_only_parameters(field, &text) =>
+        {
             let title = format!("`{}` could be a string or an expression", field.name);
             let note = format!(
                 "give the method's parameter a type hint: `{0}: int` or `{0}: float` for an expression, or `{0}: str`",

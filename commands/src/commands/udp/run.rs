@@ -273,9 +273,11 @@ impl RunCommand<'_> {
         let mut text = finished_run.render(out, name_width);
         if name_width.is_none() {
             let (flag, program) = (run_report::runs_flag(&args.runs_dir), program_name());
+            let consent =
+                if scenario.protocol.hosting.program.is_some() { " --allow-programs" } else { "" };
             text.push_str(&format!(
                 "view       {program} trace latest{flag}\n\
-                 replay     {program} udp replay latest{flag}\n\
+                 replay     {program} udp replay latest{flag}{consent}\n\
                  saved      {}\n",
                 dir.display()
             ));

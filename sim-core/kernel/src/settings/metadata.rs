@@ -36,6 +36,17 @@ pub struct Parameter<'a> {
     pub variation: Variation,
 }
 
+/// The expected type of a [`Kind::Json`], as far as it determines the meaning of a string.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Deserialize)]
+pub enum TypeHint {
+    /// A string is an expression.
+    Number,
+    /// A string is literal.
+    Str,
+    /// A string is literal, but is rejected if it could be an expression.
+    Other,
+}
+
 /// The values that a parameter accepts. Each variant names the type that the reader returns for it.
 pub enum Kind<'a> {
     /// A `bool`.
@@ -67,10 +78,7 @@ pub enum Kind<'a> {
     /// A [`SpannedText`].
     Text,
     /// Any value that JSON can represent, as a type of the reader.
-    Json {
-        /// Whether the value is a number, so that a string is an expression.
-        is_number: bool,
-    },
+    Json(TypeHint),
     /// One of several names, as its `usize` index.
     Choice(&'static Choices),
     /// A struct, as the value that the function returns.

@@ -397,8 +397,11 @@ impl<'a> Steps<'a> {
     /// Returns the fault that a step starts or ends, or the first one that affects its messages.
     pub(super) fn fault(&self, position: usize) -> Option<u32> {
         let step = &self.all[position];
-        let outcomes =
-            step.events.iter().filter_map(|it| self.outcomes.get(&it.kind.fields().msg?)).flatten();
+        // The acknowledgments of a hidden link are not the protocol's messages.
+        let has_messages = !self.hides_links
+            || step.link_events.iter().any(|it| matches!(it, LinkEvent::Sent(..)));
+        let events = step.events.iter().filter(|_| has_messages);
+        let outcomes = events.filter_map(|it| self.outcomes.get(&it.kind.fields().msg?)).flatten();
         step.input.map(|it| &it.kind).into_iter().chain(outcomes).find_map(|it| it.fields().fault)
     }
 
@@ -429,7 +432,7 @@ impl<'a> Steps<'a> {
                         "in flight"
                     }
                     LinkGuarantee::FairLoss => "not received",
-                    _ => self.reliable_fate(step.node, step.id()),
+                    _ => self.reliable_fate(step.node, to, step.id()),
                 };
                 copies.push((message, to, fate));
             }
@@ -438,9 +441,10 @@ impl<'a> Steps<'a> {
     }
 
     /// Returns the fate of a message that a reliable link has not passed on.
-    fn reliable_fate(&self, sender: NodeId, sent: u64) -> &'static str {
+    fn reliable_fate(&self, sender: NodeId, receiver: NodeId, sent: u64) -> &'static str {
         match self.crashes.get(&sender) {
             Some(crash) if *crash > sent => "lost in the sender's crash",
+            _ if self.crashes.contains_key(&receiver) => "not received",
             _ => "delayed",
         }
     }
@@ -457,9 +461,10 @@ impl<'a> Steps<'a> {
             (1, _) => "",
             (2.., _) => "duplicated",
             // Only a script withholds a message on an assumed link.
-            (_, Some(DropReason::Lost(_))) if links.is_assumed() => {
-                self.reliable_fate(send.node, send.id)
-            }
+            (_, Some(DropReason::Lost(_))) if links.is_assumed() => match send.kind {
+                Kind::Send { to, .. } => self.reliable_fate(send.node, to, send.id),
+                _ => "delayed",
+            },
             (_, Some(DropReason::Lost(_))) if has_frames => "dropped",
             (_, Some(reason)) => describe::drop_reason(reason),
             (_, None) if count(|it| matches!(it, Kind::Hold { .. })) > 0 => {
