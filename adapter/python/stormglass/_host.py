@@ -23,6 +23,7 @@ from .node import Disk, Node, _Context
 from .properties import _Cluster
 
 _encode = json.JSONEncoder(separators=(",", ":"), check_circular=False).encode
+_decode = json.JSONDecoder().raw_decode
 
 # The numbers of printed lines in one step, and in the report of its exception.
 _LOG_LINES_MAX = 10_000
@@ -67,7 +68,7 @@ class Host:
         line = self.requests.readline()
         if not line:
             os._exit(0)
-        return json.loads(line.decode())
+        return _decode(line.decode())[0]
 
     def ask(self, line: Any) -> Any:
         """Sends a callback, and returns its result."""
