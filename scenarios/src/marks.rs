@@ -4,6 +4,10 @@ use crate::format::MarkInfo;
 
 /// The mark of a restart at which writes that were not synced turn out to be lost or torn.
 pub(crate) const UNSYNCED_WRITES_LOST: &str = "unsynced_writes_lost";
+/// The mark of a step of a black box whose log describes a damaged file.
+pub(crate) const DAMAGED_FILE_READ: &str = "damaged_file_read";
+/// The mark of a sync that a black box starts.
+pub(crate) const SYNC: &str = "sync";
 
 use crate::format::Scenario;
 use crate::run::Run;

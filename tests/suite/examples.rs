@@ -144,7 +144,7 @@ fn library_covers_every_format_feature() {
         );
     }
     // Only real servers can be killed, and the library starts no programs.
-    used.entry("scenario.faults").or_default().insert("Kill".to_owned());
+    used.entry("scenario.faults").or_default().extend(["Kill", "CorruptFile"].map(str::to_owned));
     let docs = describe(builtin_registry().entries());
     let mut missing = Vec::new();
     for (path, keywords) in &used {

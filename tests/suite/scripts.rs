@@ -147,7 +147,10 @@ fn a_recording_repeats_the_scripted_run(seeds: u64) {
         }
     }
     let others = Vec::from_iter(fault_kinds().map(|it| it.0).filter(|it| !injected.contains(it)));
-    assert_eq!(others, ["Kill", "Join", "Churn", "Byzantine", "Eavesdrop", "Skew", "Chaos"]);
+    assert_eq!(
+        others,
+        ["Kill", "CorruptFile", "Join", "Churn", "Byzantine", "Eavesdrop", "Skew", "Chaos"]
+    );
 }
 
 in_both_tiers!(a_recording_repeats_the_scripted_run, 8, 400);

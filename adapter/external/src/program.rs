@@ -40,7 +40,7 @@ pub struct ProgramSettings {
     /// Way in which the program is executed.
     #[setting(default = "Supervised")]
     mode: Mode,
-    /// Maximum real time that a node takes for one second of virtual time. More is reported as a busy loop.
+    /// Maximum CPU time (real time in `Library` mode) that a node takes for one second of virtual time. More is reported as a busy loop.
     #[setting(default = "10s", positive)]
     busy_timeout: SimDuration,
     /// Maximum number of messages that one node sends in a second of virtual time. More are reported as a message storm.
@@ -219,7 +219,7 @@ impl<M: StateMachine<Message = Message>> Program<M> {
                 OUTPUT_MAX >> 20
             )),
             StepEnd::TimedOut => resume_unwind(Box::new(HostingError(self.report(format!(
-                "was busy for more than {} of real time (`busy_timeout`); {}",
+                "was busy for more than {} (`busy_timeout`); {}",
                 self.settings.busy_timeout,
                 match self.settings.mode {
                     Mode::Library => "look for an endless loop, and check that the program implements `Library` mode",

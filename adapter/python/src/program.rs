@@ -231,7 +231,7 @@ fn declare(description: &'static Description) -> Declarations {
     .leak();
     Declarations {
         links: description.links.0,
-        message_kinds: Vec::from_iter(description.message_kinds.iter().map(|it| it.0)).leak(),
+        message_kinds: Some(Vec::from_iter(description.message_kinds.iter().map(|it| it.0)).leak()),
         marks: Vec::from_iter(marks).leak(),
         gauges: Vec::from_iter(gauges).leak(),
         operations: (description.port == PortName::Open)

@@ -1,8 +1,8 @@
 //! Runs an unmodified program deterministically, in virtual time. Requires Linux 5.6 or later on x86-64.
 //!
 //! A seccomp filter stops a thread at each system call that blocks, reads a clock or returns entropy, and the supervisor
-//! emulates that call through ptrace. Only one thread runs at a time, until it blocks, so the interleaving of threads is
-//! a function of the inputs. The approach follows rr (O'Callahan et al., *Engineering Record and Replay for
+//! emulates that call through ptrace. Only one thread runs at a time, so the interleaving of threads is
+//! a function of the inputs and the seed. The approach follows rr (O'Callahan et al., *Engineering Record and Replay for
 //! Deployability*, 2017, §2.2), but preempts a thread only at a system call or in a spin loop.
 //!
 //! A program on a [`Machine`] also has private files and simulated sockets. That requires Linux 5.12 or later.
@@ -19,14 +19,17 @@ use std::process::ExitStatus;
 use std::time::Duration;
 
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
-pub use linux::{Machine, Supervisor, is_available};
+pub use linux::{Image, Machine, Supervisor, is_available};
 #[cfg(not(all(target_os = "linux", target_arch = "x86_64")))]
-pub use unsupported::{Machine, Supervisor, is_available};
+pub use unsupported::{Image, Machine, Supervisor, is_available};
 
-pub use machine::{Flow, FlowEvent, LostWrites, MachineOptions};
+pub use machine::{Flow, FlowEvent, Loss, LostChange, MachineOptions};
 
 /// The wall clock at the start of a run, in nanoseconds since the Unix epoch: 2025-01-01 at midnight UTC.
 pub const START_OF_RUN: u64 = 1_735_689_600_000_000_000;
+
+/// The file on a machine whose writes become [`Step::assertions`].
+pub const ASSERTIONS: &str = "/dev/antithesis/sdk.jsonl";
 
 /// The options of one supervised program.
 #[derive(Clone, Copy, Debug)]
@@ -35,7 +38,7 @@ pub struct Options {
     pub seed: u64,
     /// A number that determines the program's process ID. Programs with different numbers see different IDs.
     pub instance: u16,
-    /// Maximum real time of one step.
+    /// Maximum CPU time of the steps in one virtual second. Time in a system call that blocks in the kernel counts too.
     pub step_timeout: Duration,
     /// Maximum output of one step, in bytes.
     pub output_limit: usize,
@@ -59,6 +62,8 @@ pub struct Step {
     pub stdout: Vec<u8>,
     /// The bytes that the program wrote to its standard error.
     pub stderr: Vec<u8>,
+    /// The bytes that the program wrote to [`ASSERTIONS`].
+    pub assertions: Vec<u8>,
     /// The reason why the step ended.
     pub end: StepEnd,
     /// The number of syncs that the program started on its machine.

@@ -1,5 +1,6 @@
 //! The values that a [`Machine`](crate::Machine) exchanges with the simulation.
 
+use std::fmt;
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::path::PathBuf;
 
@@ -56,11 +57,46 @@ pub enum FlowEvent {
     TimedOut,
 }
 
-/// The unsynced data that one file lost in a power loss.
+/// A change of one file that a power loss has undone.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct LostWrites {
+pub struct Loss {
     /// The path on the machine.
     pub path: PathBuf,
-    /// The number of written bytes that were undone.
-    pub bytes: u64,
+    /// The change.
+    pub change: LostChange,
+}
+
+/// A change that had not been synced.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum LostChange {
+    /// Writes of this many bytes.
+    Writes(u64),
+    /// Stores to this many mapped pages.
+    Stores(u64),
+    /// The creation of the directory entry.
+    Creation,
+    /// The removal of the directory entry.
+    Removal,
+    /// A rename from this path.
+    Rename(PathBuf),
+}
+
+impl fmt::Display for Loss {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (path, plural) =
+            (self.path.display(), |count: &u64| if *count == 1 { "" } else { "s" });
+        match &self.change {
+            LostChange::Writes(count) => {
+                write!(f, "{path} lost {count} unsynced byte{}", plural(count))
+            }
+            LostChange::Stores(count) => {
+                write!(f, "{path} lost the unsynced stores to {count} mapped page{}", plural(count))
+            }
+            LostChange::Creation => write!(f, "the unsynced creation of {path} was undone"),
+            LostChange::Removal => write!(f, "the unsynced removal of {path} was undone"),
+            LostChange::Rename(from) => {
+                write!(f, "the unsynced rename of {} to {path} was undone", from.display())
+            }
+        }
+    }
 }

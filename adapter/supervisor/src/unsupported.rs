@@ -2,9 +2,10 @@
 
 use std::convert::Infallible;
 use std::io;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use crate::{Clocks, Flow, FlowEvent, LostWrites, MachineOptions, Options, Step};
+use crate::{Clocks, Flow, FlowEvent, Loss, MachineOptions, Options, Step};
 
 fn unsupported<T>() -> io::Result<T> {
     Err(io::Error::new(io::ErrorKind::Unsupported, "the supervisor requires Linux on x86-64"))
@@ -34,6 +35,10 @@ impl Supervisor {
         match self.0 {}
     }
 }
+
+/// The files of a machine, which cannot exist on this platform.
+#[derive(Debug)]
+pub struct Image(());
 
 /// A simulated host, which cannot exist on this platform.
 #[derive(Clone)]
@@ -69,15 +74,27 @@ impl Machine {
         match self.0 {}
     }
 
-    pub fn finish_setup(&self) {
+    pub fn into_image(self) -> Image {
         match self.0 {}
     }
 
-    pub fn has_mapped_files(&self) -> bool {
+    pub fn restore(&self, _: &Image) -> io::Result<()> {
         match self.0 {}
     }
 
-    pub fn lose_power(&self, _: u64) -> io::Result<Vec<LostWrites>> {
+    pub fn take_read_losses(&self) -> Vec<Loss> {
+        match self.0 {}
+    }
+
+    pub fn corrupt(&self, _: &Path, _: bool, _: u64) -> io::Result<Option<(PathBuf, u64)>> {
+        match self.0 {}
+    }
+
+    pub fn has_untracked_mappings(&self) -> bool {
+        match self.0 {}
+    }
+
+    pub fn lose_power(&self, _: u64) -> io::Result<Vec<Loss>> {
         match self.0 {}
     }
 }

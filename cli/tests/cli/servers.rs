@@ -89,17 +89,18 @@ fn search_shrinks_and_explains_a_lost_write() {
 }
 
 #[test]
-fn an_explanation_lists_the_three_largest_losses() {
+fn an_explanation_names_the_damaged_file_that_was_read() {
     if !has_namespaces() {
         return;
     }
     let project = store("lazy", r#"Crash(node: "db", at: "1.1s", for: "0.5s")"#);
-    let writes = "for name in range(30): open(f'/data/{name}', 'w').write('x' * 50_000)\n";
-    let program = repository_file("cli/tests/inputs/servers/store.py");
+    let writes = "import os\nif not os.path.exists('log'):\n    files = [open(name, 'w') for name in ['log', *map(str, range(30))]]\n    os.sync()\n    for file in files[1:]: print('x' * 50_000, file=file, flush=True)\n";
+    let program = repository_file("cli/tests/inputs/servers/store.py")
+        .replace("os.pread(log, 9999, 0)", "open('log', 'rb').read()");
     project.write("node.py", &format!("{writes}{program}"));
-    let report = project.expect("run s.ron", 1, &[]);
+    let report =
+        project.expect("run s.ron --seeds 10", 1, &["reads a damaged file: /data/log lost"]);
     assert_eq!(report.matches("power loss: ").count(), 3, "{report}");
-    assert!(!report.contains("/data/log lost"), "{report}");
 }
 
 #[test]
@@ -142,7 +143,7 @@ fn only_the_exit_of_a_working_server_is_a_failure() {
 #[test]
 fn examples_are_valid_and_inapplicable_faults_are_not() {
     let project = Project::with_script("");
-    for name in ["etcd", "nats", "sentinel", "tokio"] {
+    for name in ["bank", "etcd", "nats", "postgres", "sentinel", "tokio"] {
         project.write("s.ron", &repository_file(&format!("examples/servers/{name}/{name}.ron")));
         project.expect("validate s.ron", 0, &[]);
     }
@@ -183,4 +184,231 @@ fn the_scenario_in_the_guide_is_valid() {
     let (project, guide) = (Project::with_script(""), repository_file("docs/servers.md"));
     project.write("s.ron", guide.split("```").find_map(|it| it.strip_prefix("ron")).unwrap());
     project.expect("validate s.ron", 0, &["0 errors, 0 warnings"]);
+}
+
+/// Creates `s.ron` with one server and one client that drives itself.
+fn self_driven(program: &str, server: &str, client: &str, settings: &str, fields: &str) -> Project {
+    let project =
+        Project::with_python(&repository_file(&format!("cli/tests/inputs/servers/{program}")));
+    project.write("s.ron", &format!(
+        r#"(name: "s", nodes: 2, stop: (at: "3s", when: Never), protocol: Servers(servers: {{"db": ({server})}}, client: {client:?}, {settings}), {fields})"#));
+    project
+}
+
+const IDLE: &str = r#"command: "sleep 99""#;
+
+#[test]
+fn a_power_loss_leaves_a_state_between_the_last_sync_and_the_crash() {
+    if !has_namespaces() {
+        return;
+    }
+    let mut logs = String::new();
+    for seed in 0..12 {
+        let server = format!(r#"command: "/scenario/node {seed}""#);
+        let project = self_driven(
+            "files.py",
+            &server,
+            "true",
+            "",
+            r#"faults: [Crash(node: 0, at: "1s", for: "1ms")]"#,
+        );
+        project.expect(&format!("run s.ron --seed {seed}"), 0, &[]);
+        logs += &project.expect("trace --kinds log", 0, &["verified"]);
+    }
+    assert!(logs.contains("lost operations") && logs.contains("lost stores"), "{logs}");
+}
+
+#[test]
+fn the_seed_chooses_the_schedule() {
+    if !has_namespaces() {
+        return;
+    }
+    self_driven("race.py", IDLE, "/scenario/node locked", "", "").expect(
+        "check s.ron --seeds 12 --check-determinism",
+        0,
+        &[],
+    );
+    self_driven("race.py", IDLE, "/scenario/node unlocked", "", "").expect(
+        "run s.ron --seeds 12",
+        1,
+        &["an increment was lost"],
+    );
+}
+
+#[test]
+fn assertions_of_the_antithesis_format_become_verdicts_and_marks() {
+    if !has_namespaces() {
+        return;
+    }
+    for (kind, hit, must_hit, condition, code, text) in [
+        ("always", true, true, true, 0, "1 assertion held"),
+        ("always", true, true, false, 1, r#"db violated `always` "x y""#),
+        ("always", true, false, false, 1, r#"db violated `always` "x y""#),
+        ("always", false, true, false, 3, r#"not reached, such as "x y""#),
+        ("sometimes", true, true, true, 0, "first occurred"),
+        ("sometimes", true, true, false, 3, "never occurred"),
+        ("reachability", true, true, true, 0, "first occurred"),
+        ("reachability", true, false, false, 1, "violated `unreachable`"),
+        ("reachability", false, false, false, 3, "no client failed"),
+        ("other", true, true, true, 3, "wrote an invalid assertion"),
+    ] {
+        let line = format!(
+            r#"{{"antithesis_assert": {{"assert_type": "{kind}", "hit": {hit}, "must_hit": {must_hit}, "condition": {condition}, "message": "x y"}}}}"#
+        );
+        let server = format!(
+            "command: {:?}",
+            format!("echo '{line}' > $ANTITHESIS_SDK_LOCAL_OUTPUT; sleep 99")
+        );
+        let project = self_driven(
+            "race.py",
+            &server,
+            "true",
+            r#"marks: {"goal": "x y"}"#,
+            r#"expect: ["sometimes goal"]"#,
+        );
+        project.expect("run s.ron", code, &[text]);
+    }
+    for (client, code, text) in [
+        ("echo broken; exit 7", 1, "stderr: broken"),
+        ("sleep 99", 3, "client did not finish"),
+        ("no-such-command", 3, "not found"),
+        (
+            r#"printf 'working.. {"antithesis_assert": {"assert_type": "always", "hit": true, "must_hit": true, "condition": false, "message": "m"}}'"#,
+            1,
+            "violated `always`",
+        ),
+    ] {
+        self_driven("race.py", IDLE, client, "", "").expect("run s.ron", code, &[text]);
+    }
+}
+
+#[test]
+fn a_search_aims_at_the_startup_at_syncs_and_at_marks() {
+    if !has_namespaces() {
+        return;
+    }
+    for (window, trigger) in
+        [("echo became leader; sleep 0.001", r#"Mark("leader""#), ("sync busy", r#"Mark("sync""#)]
+    {
+        // A restart fails only after a fault in the short window.
+        let server = format!(
+            r#"command: "test ! -e busy || exit 1; sleep 0.5; touch busy; sync; {window}; rm busy; sync; sleep 99""#
+        );
+        let project =
+            self_driven("race.py", &server, "true", r#"marks: {"leader": "became leader"}"#, "");
+        project.expect("check s.ron --chaos restarts --fail-fast --seeds 60 -j 1", 1, &[trigger]);
+    }
+}
+
+#[test]
+fn a_server_that_does_not_recover_violates_liveness() {
+    if !has_namespaces() {
+        return;
+    }
+    let program = repository_file("cli/tests/inputs/servers/store.py");
+    for (restart, faults, code, text) in [
+        (
+            "sleep(99)",
+            r#"Kill(node: 0, at: "0.5s", for: "0.1s")"#,
+            1,
+            "operations at client failed from",
+        ),
+        ("sleep(0.5)", r#"Kill(node: 0, at: "0.5s", for: "0.1s")"#, 0, "(client: "),
+        ("sleep(0)", r#"Kill(node: 0, at: "0.5s", for: "3s")"#, 0, "(client: "),
+        ("sleep(0)", r#"Crash(node: 0, at: "0.5s")"#, 3, "the last operation at client failed"),
+        ("sleep(0)", r#"Kill(node: 0, at: "0.5s")"#, 1, "cause: on db, kill"),
+    ] {
+        let workload = r#"workload: [(every: "200ms", from: "200ms", until: "5s", node: 1, do: Broadcast)], stop: (at: "6s", when: Never)"#;
+        let fields = format!(
+            r#"{workload}, faults: [{faults}], expect: ["always valid_responses", "eventually availability within 1s"]"#
+        );
+        let project = project("store.py", ["sync", "client"], &fields);
+        project.write(
+            "node.py",
+            &format!("import os, time\nif os.path.exists('log'): time.{restart}\n{program}"),
+        );
+        project.expect("run s.ron", code, &[text]);
+    }
+    let project = store("sync", "");
+    project.write(
+        "node.py",
+        &program
+            .replace("7000)", "7000 + (mode == 'client'))")
+            .replace("mode, address = sys.argv[1], ", "mode = sys.argv[1]; address = "),
+    );
+    project.expect(
+        "run s.ron --without expect[0]",
+        3,
+        &["no operation at client succeeded (client: 0 ok, 10 errors, 0 timeouts)"],
+    );
+}
+
+#[test]
+fn a_fault_corrupts_a_file_from_the_setup_and_the_report_has_the_fatal_line() {
+    if !has_namespaces() {
+        return;
+    }
+    let server = r#"setup: "mkfifo pipe; mkdir wal; seq 99 > wal/0; ln wal/0 link; ln -s wal/0 symlink",
+        command: "test -p pipe && seq 99 | cmp -s - symlink && cmp link symlink || { echo panic: bad checksum; seq 500; exit 2; }; sleep 99""#;
+    for (fault, code, texts) in [
+        ("", 0, &[][..]),
+        (
+            r#"CorruptFile(node: 0, at: "1s", path: "wal")"#,
+            5,
+            &["stderr: panic: bad checksum", "last damaged file: a bit of /data/wal/0"],
+        ),
+        (
+            r#"CorruptFile(node: 0, at: "2.05s", path: "/data/wal/0", damage: Truncate)"#,
+            5,
+            &["/data/wal/0 was truncated"],
+        ),
+        (r#"CorruptFile(node: 0, at: "1s", path: "../etc/passwd")"#, 3, &["`CorruptFile`"]),
+    ] {
+        let faults = format!(r#"faults: [Crash(node: 0, at: "2s", for: "0.1s"), {fault}]"#);
+        self_driven("race.py", server, "true", "", &faults).expect(
+            "run s.ron --check-determinism",
+            code,
+            texts,
+        );
+    }
+}
+
+#[test]
+fn a_power_loss_changes_no_file_of_the_host() {
+    if !has_namespaces() {
+        return;
+    }
+    let host = Project::with_script("");
+    std::fs::create_dir(host.path().join("shm")).unwrap();
+    host.write("shm/file", "kept");
+    let command = format!(
+        "test -e /old || {{ mkdir /old; mv /dev/shm /run /old; mv /dev /old/dev; ln -s {0} /dev; ln -s {0} /run; sync; }}; sleep 99",
+        host.path().display()
+    );
+    let project = self_driven(
+        "race.py",
+        &format!("command: {command:?}"),
+        "true",
+        "",
+        r#"faults: [Crash(node: 0, at: "1s", for: "2s")]"#,
+    );
+    // The machine may be too damaged to start again.
+    project.expect(
+        r#"run s.ron --set faults[0].for="1999ms" --set stop.at="2999001us""#,
+        0,
+        &["fired once"],
+    );
+    assert!(host.path().join("shm/file").exists());
+}
+
+#[test]
+fn an_operation_without_a_response_is_not_availability() {
+    if !has_namespaces() {
+        return;
+    }
+    let project = Project::with_script("");
+    project.write("s.ron", r##"(name: "s", nodes: 2, protocol: Servers(workload: GSet, servers: {"db": (command: "sleep 99")},
+            client: r#"read line; echo '{"type": "add_ok", "in_reply_to": 1}'; sleep 99"#), expect: ["eventually availability within 1s"],
+            workload: [(clients: 1, from: "1s", until: "2s", node: 1, do: Broadcast)], stop: (at: "4s", when: Never))"##);
+    project.expect("run s.ron", 3, &["has had no response since"]);
 }

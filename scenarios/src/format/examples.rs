@@ -3,13 +3,16 @@
 use super::read::describe;
 use crate::syntax::vocabulary::Word;
 
+/// The options that only real servers accept.
+pub(super) const SERVER_OPTIONS: [&str; 4] = ["Kill", "CorruptFile", "FlipBit", "Truncate"];
+
 /// Returns the examples as pairs of an option path and a complete scenario. Each scenario runs `EagerMulticast` on
 /// eight nodes. `Kill` is omitted, because that protocol does not support it.
 pub fn examples() -> impl Iterator<Item = (String, String)> {
     let mut seen: Vec<&Word> = Vec::new();
     let mut examples = Vec::new();
     for doc in describe(&[]) {
-        for option in doc.options.iter().filter(|it| *it != "Kill") {
+        for option in doc.options.iter().filter(|it| !SERVER_OPTIONS.contains(&it.as_ref())) {
             let Some((word, vocabulary)) = doc.find_option(option) else {
                 continue;
             };

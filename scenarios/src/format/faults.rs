@@ -142,6 +142,15 @@ declare_keywords! {
         /// Nodes whose processes are killed
         node: NodeSet = fault_targets(),
     }
+    /// A file of a real server is damaged, as by a faulty disk
+    CorruptFile("CorruptFile(node: 0, at: \"5s\", path: \"wal\", damage: Truncate)", timing(OnTrigger, Never)) {
+        /// Nodes whose files are damaged
+        node: NodeSet = fault_targets(),
+        /// A file, or a directory from which a random file is chosen. A relative path starts at `/data`.
+        path: String = crate::syntax::scalars::text().or("/data".to_owned()),
+        /// The change, which is at a random position
+        damage: FileDamage = FILE_DAMAGES.choice().or(FileDamage::FlipBit),
+    }
     /// A node leaves the group, and notifies its peers if the protocol supports that
     /// The node keeps its disk contents in case it rejoins.
     Leave("Leave(node: 3, at: \"5s\")", timing(OnTrigger, Never)) {
@@ -365,6 +374,7 @@ impl FaultKind {
             | FaultKind::MajorityRing { .. }
             | FaultKind::Isolate { .. } => traits.is_partition = true,
             FaultKind::Crash { .. }
+            | FaultKind::CorruptFile { .. }
             | FaultKind::Kill { .. }
             | FaultKind::Step { .. }
             | FaultKind::Chaos { .. } => {}
@@ -429,6 +439,7 @@ impl FaultKind {
             | FaultKind::LostWrites { .. }
             | FaultKind::TornWrite { .. }
             | FaultKind::FullDisk { .. }
+            | FaultKind::CorruptFile { .. }
             | FaultKind::FailingDisk { .. } => FaultFamily::Disks,
             FaultKind::Partition { .. }
             | FaultKind::OneWay { .. }
@@ -489,6 +500,25 @@ options! {
     "TimersFirst" => ResumeOrder::TimersFirst,
 }
 
+/// The change that `CorruptFile` makes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum FileDamage {
+    /// One bit is inverted.
+    FlipBit,
+    /// The end of the file is removed.
+    Truncate,
+}
+
+options! {
+    FILE_DAMAGES: FileDamage = {
+        example_template: "faults: [CorruptFile(node: 0, at: \"1s\", damage: ..)]",
+    }
+    /// One bit is inverted
+    "FlipBit" => FileDamage::FlipBit,
+    /// The end of the file is removed
+    "Truncate" => FileDamage::Truncate,
+}
+
 /// The state of a node's disk after a crash.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DiskAfterCrash {
@@ -533,7 +563,9 @@ impl FaultValue for LostReceivers {
 pub struct DiskCapacity(pub u64);
 
 plain_values! {
-    ResumeOrder => |order| RonValue::Leaf(format!("{order:?}")),
+    String => |text| RonValue::text(text),
+ FileDamage => |damage| RonValue::Leaf(format!("{damage:?}")),
+ResumeOrder => |order| RonValue::Leaf(format!("{order:?}")),
     DiskCapacity => |capacity| RonValue::text(&format_size(capacity.0)),
 }
 

@@ -86,7 +86,8 @@ pub(crate) use fault_value::FaultValue;
 pub use faults::fault_kinds;
 pub(crate) use faults::is_fault_end_field;
 pub use faults::{
-    DiskAfterCrash, DiskCapacity, FaultDefinition, FaultKind, FaultSpec, LostReceivers, ResumeOrder,
+    DiskAfterCrash, DiskCapacity, FaultDefinition, FaultKind, FaultSpec, FileDamage, LostReceivers,
+    ResumeOrder,
 };
 pub use field_spans::FieldSpans;
 pub use kernel::protocol_spec::Trust;

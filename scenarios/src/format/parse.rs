@@ -109,7 +109,23 @@ pub(super) fn parse_scenario(
     spans.interleaving = f.span_if_present("interleaving");
     let interleaving = parse_interleaving(f);
     let vocabulary = protocol.as_ref().map(|it| AssertionVocabulary::new(protocol_name, it));
-    let expect = parse_assertions(f, extra_assertions, vocabulary.as_ref());
+    let mut expect = parse_assertions(f, extra_assertions, vocabulary.as_ref());
+    if let Some(property) = protocol.as_ref().and_then(|it| it.entry.info.implied_property) {
+        let kind = AssertionKind::Always { property: property.to_owned() };
+        if expect.iter().all(|it| it.kind != kind) {
+            let (span, text) = (
+                f.span_if_present("protocol").unwrap_or(f.opening_span),
+                format!("always {property}"),
+            );
+            expect.push(Assertion {
+                span,
+                text,
+                kind,
+                scope: crate::engine_builder::NodeScope::All,
+                condition: None,
+            });
+        }
+    }
     let doc = "Exact list of the properties that are expected to be violated";
     let violations = f.field("expect_violation", list(text().spanned()), doc);
     for (span, property) in &violations {

@@ -60,6 +60,8 @@ pub struct RegistryEntry {
     port_guarantees: fn(&str) -> bool,
     probe_message_kinds: fn() -> Option<Vec<&'static str>>,
     declared_message_kinds: Option<&'static [&'static str]>,
+    /// The marks that do not depend on the settings.
+    type_marks: &'static [MarkInfo],
     pub(super) selector: Option<Selector>,
     configure: fn(RegistryEntry, &mut dyn Reader) -> ConfiguredProtocol,
 }
@@ -95,6 +97,7 @@ impl RegistryEntry {
             port_guarantees: R::Port::guarantees,
             probe_message_kinds: message_kinds::<R::Message>,
             declared_message_kinds: None,
+            type_marks: R::MARKS,
             selector: None,
             configure: |entry, reader| ConfiguredProtocol::new(entry, R::read(reader), reader),
         };
@@ -149,7 +152,7 @@ impl RegistryEntry {
         }
         let links = LinkGuarantee::ALL.into_iter().find(|it| it.name() == declared.links);
         self.required_links = links.expect("the declared links should be a guarantee");
-        (self.marks, self.declared_message_kinds) = (declared.marks, Some(declared.message_kinds));
+        (self.marks, self.declared_message_kinds) = (declared.marks, declared.message_kinds);
         self.operations = declared.operations.unwrap_or(self.operations);
     }
 
@@ -208,6 +211,14 @@ impl RegistryEntry {
     #[must_use]
     pub fn property(&self, name: &str) -> Option<&PropertyInfo> {
         self.properties.iter().find(|it| it.name == name)
+    }
+
+    /// Returns the names of the marks that the settings of the protocol declare.
+    pub(crate) fn scenario_marks(&self) -> impl Iterator<Item = &'static str> {
+        self.marks
+            .iter()
+            .map(|it| it.name)
+            .filter(|name| self.type_marks.iter().all(|it| it.name != *name))
     }
 
     /// Returns whether the protocol guarantees a property within its fault model.

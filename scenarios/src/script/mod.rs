@@ -342,6 +342,7 @@ fn can_inject(kind: &FaultKind) -> bool {
         FaultKind::Pause { resume_order, .. } => *resume_order == ResumeOrder::InOrder,
         FaultKind::Crash { .. }
         | FaultKind::Kill { .. }
+        | FaultKind::CorruptFile { .. }
         | FaultKind::Leave { .. }
         | FaultKind::Slow { .. }
         | FaultKind::BrownOut { .. }

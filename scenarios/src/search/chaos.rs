@@ -244,7 +244,7 @@ impl Chaos {
             unseen_kinds: scenario.protocol.entry.own_message_kinds().unwrap_or_default(),
             timers,
             payloads: workload_payloads(scenario),
-            timed_faults: is_black_box.then(|| TimedFaults::new(scenario)),
+            timed_faults: is_black_box.then(|| TimedFaults::new(scenario, &baseline)),
             hosting_error: baseline.hosting_error().map(str::to_owned),
         };
         chaos.learn(scenario, &baseline);

@@ -1,7 +1,7 @@
 //! Generates the random faults of a [black box](kernel::protocol_spec::ProtocolInfo::is_black_box).
 //!
-//! Its messages reveal nothing about its state, so faults start at random times instead of after events, as with a
-//! Jepsen nemesis. All faults end with the main workload, which leaves the rest of the run for recovery and final reads.
+//! Its messages reveal nothing about its state, so most faults start at random times, as with a Jepsen nemesis. They end with the main
+//! workload, which leaves the rest of the run for recovery and final reads. The others aim at the startup, at a sync or at a mark of the scenario.
 
 use std::ops::Range;
 
@@ -13,12 +13,15 @@ use super::perturbation::Perturbation;
 use super::rng::FaultRng;
 use crate::format::{
     Drift, FaultDefinition, FaultFamily, FaultKind, NodeSet, Offset, RequestSchedule, Scenario,
-    TriggerSpec,
+    TriggerEvent, TriggerSpec,
 };
+use crate::marks::SYNC;
+use crate::run::Run;
 
 const MILLISECOND: u64 = 1_000_000;
-/// Maximum number of faults of one family in a run.
+/// Maximum number of faults of one family in a short run. A longer run can have one in each `SLOT_MIN`.
 const SERIES_MAX: u64 = 3;
+const SLOT_MIN: u64 = 2_000 * MILLISECOND;
 
 #[derive(Clone, Debug)]
 pub(super) struct TimedFaults {
@@ -27,10 +30,13 @@ pub(super) struct TimedFaults {
     nodes: u32,
     /// The nodes that are not clients, or all nodes if each one accepts requests.
     servers: Vec<u32>,
+    clients: Vec<u32>,
+    /// The marks that faults aim at, each with its count in a run without random faults.
+    marks: Vec<(&'static str, u64)>,
 }
 
 impl TimedFaults {
-    pub(super) fn new(scenario: &Scenario) -> TimedFaults {
+    pub(super) fn new(scenario: &Scenario, baseline: &Run) -> TimedFaults {
         let stop = scenario.stop.at.as_nanos();
         let window = scenario.workload.iter().find_map(|entry| match entry.schedule {
             RequestSchedule::Repeated { from, until, .. } => {
@@ -40,10 +46,20 @@ impl TimedFaults {
         });
         let (clients, servers): (Vec<_>, Vec<_>) = (0..scenario.nodes)
             .partition(|it| scenario.protocol.roles.accepts_requests(NodeId(*it)));
+        let is_target = |name: &str| {
+            name == SYNC || scenario.protocol.entry.scenario_marks().any(|it| it == name)
+        };
         TimedFaults {
             window: window.filter(|it| !it.is_empty()).unwrap_or(0..stop / 2),
             nodes: scenario.nodes,
-            servers: if servers.is_empty() { clients } else { servers },
+            servers: if servers.is_empty() { clients.clone() } else { servers },
+            clients,
+            marks: baseline
+                .marks
+                .iter()
+                .filter(|it| is_target(it.0))
+                .map(|(name, it)| (*name, it.count))
+                .collect(),
         }
     }
 
@@ -55,6 +71,7 @@ impl TimedFaults {
             .flat_map(|family| match family {
                 FaultFamily::Restarts => vec![*family; 6],
                 FaultFamily::Partitions => vec![*family; 4],
+                FaultFamily::Pauses => vec![*family; 2],
                 _ => vec![*family],
             })
             .collect();
@@ -65,7 +82,13 @@ impl TimedFaults {
                 Some(FaultFamily::Delays) => {
                     perturbation.latency = Some(up_to(round_duration(MILLISECOND << rng.below(8))))
                 }
-                Some(family) => perturbation.faults.extend(self.series(*family, rng)),
+                Some(family) => {
+                    let aimed = rng.one_in(2).then(|| self.aimed(*family, rng)).flatten();
+                    if aimed.is_none() || rng.one_in(2) {
+                        perturbation.faults.extend(self.series(*family, rng));
+                    }
+                    perturbation.faults.extend(aimed);
+                }
             }
         }
         perturbation
@@ -73,7 +96,11 @@ impl TimedFaults {
 
     /// Divides the window into slots, and generates one fault in each.
     fn series(&self, family: FaultFamily, rng: &mut FaultRng) -> Vec<FaultDefinition> {
-        let count = if family == FaultFamily::Crashes { 1 } else { 1 + rng.below(SERIES_MAX) };
+        let count = if family == FaultFamily::Crashes {
+            1
+        } else {
+            1 + rng.below(SERIES_MAX.max((self.window.end - self.window.start) / SLOT_MIN))
+        };
         let slot = (self.window.end - self.window.start) / count;
         let faults = (0..count).filter_map(|index| {
             let offset = rng.below(slot * 3 / 4) / MILLISECOND * MILLISECOND;
@@ -81,17 +108,48 @@ impl TimedFaults {
             let longest = (slot - offset) >> halvings;
             let duration = round_duration((longest - rng.below(longest / 2)).max(1));
             let start = self.window.start + index * slot / MILLISECOND * MILLISECOND + offset;
+            // The node that last logged a line such as "became leader" is a better target than a random one.
+            let roles = Vec::from_iter(self.marks.iter().filter(|it| it.0 != SYNC));
+            let mark = roles.get(rng.index(&roles)).filter(|_| rng.one_in(2)).map(|it| it.0);
             Some(
-                self.fault(family, duration, rng)?
+                self.fault(family, mark, duration, rng)?
                     .starting(TriggerSpec::At(SimDuration::from_nanos(start))),
             )
         });
         faults.collect()
     }
 
+    /// Generates a short fault during the startup, or at the node that emits a mark.
+    fn aimed(&self, family: FaultFamily, rng: &mut FaultRng) -> Option<FaultDefinition> {
+        if !matches!(family, FaultFamily::Restarts | FaultFamily::Pauses | FaultFamily::Partitions)
+        {
+            return None;
+        }
+        let longest = (self.window.end - self.window.start) / 4;
+        let duration = round_duration(
+            (longest >> rng.below(if family == FaultFamily::Restarts { 7 } else { 2 })).max(1),
+        );
+        let Some(&(name, total)) =
+            self.marks.get(rng.index(&self.marks)).filter(|_| !rng.one_in(4))
+        else {
+            let bound = self.window.start >> rng.below(4);
+            let start = rng.below(bound.max(1)) / MILLISECOND * MILLISECOND;
+            return Some(
+                self.fault(family, None, duration, rng)?
+                    .starting(TriggerSpec::At(SimDuration::from_nanos(start.max(MILLISECOND)))),
+            );
+        };
+        // The first syncs create the files, and are few among all syncs.
+        let bound = if rng.one_in(2) { total } else { total.min(2 << rng.below(6)) };
+        let event = TriggerEvent::Mark { name: name.to_owned(), count: 1 + rng.below(bound) };
+        Some(self.fault(family, Some(name), duration, rng)?.starting(TriggerSpec::When(event)))
+    }
+
+    /// Generates a fault. With a `mark`, its target is the node that last emitted it.
     fn fault(
         &self,
         family: FaultFamily,
+        mark: Option<&str>,
         duration: SimDuration,
         rng: &mut FaultRng,
     ) -> Option<FaultDefinition> {
@@ -105,14 +163,20 @@ impl TimedFaults {
             .filter(|it| *it == first || rng.below(2) < share)
             .collect();
         let node = if targets.len() == 1 { NodeSet::One(first) } else { NodeSet::List(targets) };
-        let (one, sign) = (NodeSet::One(first), *rng.choose(&[1, -1]));
+        let marked = mark.map(|it| NodeSet::Marked(it.to_owned()));
+        let (node, one) = (marked.clone().unwrap_or(node), marked.unwrap_or(NodeSet::One(first)));
+        let sign = *rng.choose(&[1, -1]);
         let other = (first + 1 + rng.node(self.nodes - 1)) % self.nodes;
         let kind = match (family, rng.below(4)) {
             (FaultFamily::Crashes, _) => return Some(crash(one)),
             (FaultFamily::Restarts, 0) => FaultKind::Kill { node },
             (FaultFamily::Restarts, _) => crash(node).kind,
+            // A client that pauses while it holds a lease or a lock is a classic cause of lost updates.
+            (FaultFamily::Pauses, 0 | 1) if mark.is_none() => {
+                pause(NodeSet::One(*self.clients.get(rng.index(&self.clients))?)).kind
+            }
             (FaultFamily::Pauses, _) => pause(node).kind,
-            (FaultFamily::Partitions, 0) => isolate(one).kind,
+            (FaultFamily::Partitions, choice) if choice == 0 || mark.is_some() => isolate(one).kind,
             (FaultFamily::Partitions, 1) => {
                 FaultKind::OneWay { from: one, to: NodeSet::One(other), flap: None }
             }

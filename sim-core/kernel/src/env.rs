@@ -57,6 +57,8 @@ pub struct Env {
     pub sync_latency: SimDuration,
     /// The faults that have stopped the application on this node.
     pub kills: Kills,
+    /// The faults that have corrupted the files of this node, oldest first.
+    pub corruptions: Vec<FileCorruption>,
     /// Whether the node runs in real time or in the replay of a real-time run.
     pub is_real_time: bool,
     /// The lines that the handler has logged. The driver moves them to the trace. The fingerprint covers their number but
@@ -103,6 +105,15 @@ pub struct Kills {
     pub begun: u32,
     /// The number of faults that have ended.
     pub ended: u32,
+}
+
+/// A fault that damages a file of a node. The node's tick fires when one occurs.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct FileCorruption {
+    /// A file, or a directory that contains the candidates.
+    pub path: String,
+    /// Whether the file loses its end, instead of having one bit flipped.
+    pub truncates: bool,
 }
 
 /// Counts of how often a node used values that faults can alter.
@@ -164,6 +175,7 @@ impl Env {
             slowdown_permille: None,
             sync_latency: SimDuration::ZERO,
             kills: Kills::default(),
+            corruptions: Vec::new(),
             is_real_time: false,
             log: Vec::new(),
             link_events: None,

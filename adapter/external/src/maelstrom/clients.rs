@@ -8,7 +8,7 @@ use kernel::summary::summary;
 use serde_json::{Map, Value, json};
 
 use super::session::{Session, check_fields};
-use super::{MaelstromNode, MaelstromSettings, Operation, Workload};
+use super::{Indication, MaelstromNode, MaelstromSettings, Operation, Workload};
 use crate::message::{Message, parse_client};
 use crate::program::Program;
 
@@ -78,7 +78,7 @@ impl Server {
             (Timer::Timeout(id), _) => {
                 self.requests.remove(id);
                 if let Some(completion) = self.session.time_out(*id) {
-                    cx.indicate(completion);
+                    cx.indicate(Indication::Completion(completion));
                 }
             }
         }
@@ -144,7 +144,7 @@ impl Server {
         {
             self.requests.remove(&id);
             cx.cancel_timer(&Timer::Timeout(id));
-            cx.indicate(completion);
+            cx.indicate(Indication::Completion(completion));
         }
     }
 

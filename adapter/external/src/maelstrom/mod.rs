@@ -21,12 +21,15 @@ use macros::Settings;
 
 use crate::message::Message;
 use crate::program::ProgramSettings;
+pub(crate) use check::assertions;
 use clients::{Server, Timer};
 use services::Services;
 pub(crate) use session::Session;
 
 pub use operation::{MaelstromPort, MicroOp, Operation, Request};
-pub use outcome::{Completion, Outcome, Reply};
+pub use outcome::{
+    Assertion, AssertionKind, AssertionStatus, Completion, Indication, Outcome, Reply,
+};
 pub use workload::{Topology, Workload};
 
 /// The settings of the protocol `Maelstrom`.

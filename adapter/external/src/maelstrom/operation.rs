@@ -8,7 +8,7 @@ use kernel::property::Observation;
 use macros::payload;
 
 use super::generator::Generator;
-use super::{Completion, Workload, check};
+use super::{Indication, Workload, check};
 
 /// The port between Maelstrom's clients and the property checkers.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -16,7 +16,7 @@ pub struct MaelstromPort;
 
 impl Port for MaelstromPort {
     type Request = Request;
-    type Indication = Completion;
+    type Indication = Indication;
 }
 
 /// An operation, with the parameters from which its repetitions are generated.
@@ -251,7 +251,7 @@ impl PortSpec for MaelstromPort {
     const DISPLAYS_OPERATIONS: bool = true;
 
     const CORRELATE: Option<Correlate<Self>> = Some(|observation| match observation {
-        Observation::Indicated(_, completion) => {
+        Observation::Indicated(_, Indication::Completion(completion)) => {
             Some(Correlation::Finished(completion.index as u64))
         }
         _ => None,

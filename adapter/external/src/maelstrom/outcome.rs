@@ -9,8 +9,78 @@ use macros::payload;
 pub(super) const KEY_DOES_NOT_EXIST: u64 = 20;
 /// The error `precondition-failed`.
 pub(super) const PRECONDITION_FAILED: u64 = 22;
+/// The error `txn-conflict`.
+pub(super) const TXN_CONFLICT: u64 = 30;
 /// The error codes that guarantee that the operation had no effect.
 pub(super) const DEFINITE_ERRORS: [u64; 9] = [1, 10, 11, 12, 14, 20, 21, 22, 30];
+
+/// An output of a node.
+#[payload]
+#[serde(rename = "Either")] // The kind of an output is then that of the inner value.
+pub enum Indication {
+    /// The end of an operation.
+    #[display("{_0}")]
+    Completion(Completion),
+    /// An assertion of a program.
+    #[display("{_0}")]
+    Assertion(Assertion),
+}
+
+/// The evaluation of an assertion in a program.
+#[payload(Display)]
+pub struct Assertion {
+    /// The kind.
+    pub kind: AssertionKind,
+    /// The name.
+    pub message: String,
+    /// The result.
+    pub status: AssertionStatus,
+    /// The location and the values that the program has supplied, for a report.
+    pub details: String,
+}
+
+impl fmt::Display for Assertion {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.kind {
+            AssertionKind::Exit => f.write_str(&self.message),
+            kind => write!(f, "`{kind}` \"{}\", which {}", self.message, self.status),
+        }
+    }
+}
+
+/// The kinds of assertion of the Antithesis SDKs, and the exit of a client.
+#[payload(Copy)]
+pub enum AssertionKind {
+    /// The condition must hold at each evaluation.
+    #[display("always")]
+    Always,
+    /// The condition should hold at some evaluation.
+    #[display("sometimes")]
+    Sometimes,
+    /// The call should be executed.
+    #[display("reachable")]
+    Reachable,
+    /// The call must not be executed.
+    #[display("unreachable")]
+    Unreachable,
+    /// A client must not exit with an error.
+    #[display("exit")]
+    Exit,
+}
+
+/// The result of an [`Assertion`].
+#[payload(Copy)]
+pub enum AssertionStatus {
+    /// The program has declared the assertion, or has evaluated a goal without reaching it.
+    #[display("is pending")]
+    Pending,
+    /// The assertion holds.
+    #[display("holds")]
+    Held,
+    /// The assertion is violated.
+    #[display("fails")]
+    Violated,
+}
 
 /// The end of an operation.
 #[payload]

@@ -52,7 +52,7 @@ pub fn require(permit: Option<Permit>) -> Permit {
 pub struct Process {
     kind: Kind,
     busy_timeout: Duration,
-    /// The current second of the monotonic clock, and the real time that its steps have taken.
+    /// The current second of the monotonic clock, and the real time that its steps have taken in `Mode::Library`.
     busy: (u64, Duration),
 }
 
@@ -90,12 +90,12 @@ impl Process {
     }
 
     /// Advances the program to `clocks` and delivers `message`, a JSON object on one line. The timeout applies to the sum
-    /// of all steps in one second, because a runtime with a garbage collector interrupts even an endless loop.
+    /// of all steps in one second.
     pub fn step(&mut self, clocks: Clocks, message: Option<&str>) -> Step {
         let line = || message.map_or(String::new(), |message| format!("{message}\n"));
         let start = Instant::now();
         let mut step = match &mut self.kind {
-            Kind::Supervised(supervisor) => supervisor.step(clocks, line().as_bytes()),
+            Kind::Supervised(supervisor) => return supervisor.step(clocks, line().as_bytes()),
             Kind::Library(process) => process.step_in_virtual_time(clocks, message),
             Kind::RealTime(process) => return process.step_in_real_time(clocks, line()),
         };

@@ -1,24 +1,29 @@
 //! One machine between two power losses: the life cycle of its program, and its requests if it is a client.
 
+use std::cell::{Cell, RefCell};
+use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::io;
 use std::panic::resume_unwind;
+use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::rc::Rc;
+use std::sync::{Arc, Mutex, PoisonError};
 
 use base::link::Retransmit;
 use kernel::prelude::*;
 use kernel::protocol_spec::HostingError;
-use kernel::summary::pluralize;
+
 use serde_json::Value;
 use supervisor::{
-    Clocks, LostWrites, Machine, MachineOptions, Options, START_OF_RUN, Step, StepEnd,
+    Clocks, Image, Loss, LostChange, Machine, MachineOptions, Options, START_OF_RUN, Step, StepEnd,
 };
 
 use super::layer::{Fx, Layer, Timer};
 use super::transport::Transport;
-use super::{SHELL, ServerGroup, ServersSettings, address_of};
-use crate::maelstrom::{Operation, Session};
-use crate::output::{OUTPUT_MAX, Output, STDERR, STDOUT, quote};
+use super::{SHELL, ServerGroup, ServersSettings, address_of, antithesis};
+use crate::maelstrom::{Assertion, AssertionKind, AssertionStatus, Indication, Operation, Session};
+use crate::output::{ASSERTIONS, OUTPUT_MAX, Output, STDERR, STDOUT, intern, quote};
 use crate::process::{Process, require};
 
 /// Maximum time until a program starts, in nanoseconds. It keeps the timers of different nodes from firing in lockstep.
@@ -28,6 +33,21 @@ const SETUP_TIME_MAX: SimDuration = SimDuration::from_secs(600);
 /// Maximum time between two ticks. A tick is always pending, because a `Kill` takes effect through it.
 const TICK_MAX: SimDuration = SimDuration::from_secs(3_600);
 
+/// The results of the `setup` commands of this process. Each is identified by the scenario's directory, the node's name, the names of all
+/// hosts, the variables and the command.
+static IMAGES: Mutex<BTreeMap<SetupKey, Arc<Image>>> = Mutex::new(BTreeMap::new());
+type SetupKey = (PathBuf, Vec<String>);
+
+/// The parts of a node that survive a power loss.
+#[derive(Clone)]
+pub struct Hardware {
+    machine: Machine,
+    /// The number of `CorruptFile` faults that have been handled.
+    corruptions: Rc<Cell<usize>>,
+    /// The effect of the last one.
+    last_corruption: Rc<RefCell<Option<String>>>,
+}
+
 pub struct Host {
     settings: ServersSettings,
     /// The node's group, or `None` if it is a client.
@@ -35,17 +55,22 @@ pub struct Host {
     name: String,
     /// The position of the node in its group.
     index: u32,
-    pub machine: Machine,
+    pub hardware: Hardware,
     transport: Transport,
     program: Program,
     output: Output,
-    session: Session,
+    /// The operations, unless the client drives itself.
+    session: Option<Session>,
     /// The requests that the client program has not received yet.
     requests: Vec<String>,
     /// The number of `Kill` faults that have been handled.
     kills: u32,
     /// The fault that ended the previous program.
     last_fault: Option<&'static str>,
+    /// The damage in the last damaged file that the program has read.
+    last_damage: Option<String>,
+    /// The marks of the current event. They follow its packets, so that a fault at a mark does not hold those back.
+    marks: Vec<&'static str>,
     /// The time of the pending tick.
     tick: Option<u64>,
 }
@@ -58,6 +83,8 @@ enum Program {
     Running(Process, Option<u64>),
     /// The run ends at the next event, so that the trace has the last lines of the log.
     Ended(Step),
+    /// The client has exited, and does not start again.
+    Finished,
 }
 
 /// Ends the run without a verdict.
@@ -75,13 +102,17 @@ fn abort_unsupported(error: &io::Error) -> ! {
     ))
 }
 
+fn new_machine(options: &MachineOptions) -> Machine {
+    Machine::new(options).unwrap_or_else(|error| abort_unsupported(&error))
+}
+
 fn random_seed(mut fx: Fx<'_>) -> u64 {
     fx.pick("seed", u32::MAX).into()
 }
 
 impl Host {
     /// Boots the machine after a power loss, or else a new one.
-    pub fn boot(settings: ServersSettings, previous: Option<Machine>, mut fx: Fx<'_>) -> Host {
+    pub fn boot(settings: ServersSettings, previous: Option<Hardware>, mut fx: Fx<'_>) -> Host {
         // A machine mounts the scenario's directory even before it starts a program.
         require(settings.permit);
         if fx.env().is_real_time {
@@ -94,19 +125,29 @@ impl Host {
             directory: settings.directory.clone(),
         };
         let last_fault = previous.as_ref().map(|_| "a power loss");
-        let machine = previous
-            .map_or_else(|| Machine::new(&options), Ok)
-            .unwrap_or_else(|error| abort_unsupported(&error));
+        // A disk that replaces a lost one has none of the earlier damage.
+        let corruptions = Rc::new(Cell::new(if fx.monotonic().as_nanos() > 0 {
+            fx.env().corruptions.len()
+        } else {
+            0
+        }));
+        let hardware = previous.unwrap_or_else(|| Hardware {
+            machine: new_machine(&options),
+            corruptions,
+            last_corruption: Rc::default(),
+        });
         let position = groups.partition_point(|(_, nodes)| nodes.end <= me.0);
         let mut host = Host {
             group: settings.servers.0.get(position).map(|(_, group)| group.clone()),
             name: options.hosts[me.index()].1.clone(),
             index: me.0 - groups[position].1.start,
-            transport: Transport::new(machine.clone()),
-            machine,
+            transport: Transport::new(hardware.machine.clone()),
+            hardware,
             program: Program::Stopped,
             output: Output::default(),
-            session: Session::new(settings.workload, 1),
+            session: settings.workload.map(|it| Session::new(it, 1)),
+            last_damage: None,
+            marks: Vec::new(),
             requests: Vec::new(),
             kills: fx.env().kills.begun,
             last_fault,
@@ -116,37 +157,88 @@ impl Host {
         if last_fault.is_some() {
             host.lose_power(fx);
         } else if let Some(setup) = host.group.as_ref().and_then(|it| it.setup.clone()) {
-            host.set_up(&setup, fx);
+            let image = host.image(&setup, &options, me);
+            host.hardware.machine.restore(&image).unwrap_or_else(|error| {
+                abort(format!("cannot copy the files from the `setup` of {}: {error}", host.name))
+            });
         }
         host
     }
 
     fn lose_power(&self, mut fx: Fx<'_>) {
-        if self.machine.has_mapped_files() {
+        if self.hardware.machine.has_untracked_mappings() {
             fx.mark("mapped_file_kept");
         }
-        let mut losses = self.machine.lose_power(random_seed(fx)).unwrap_or_else(|error| {
-            abort(format!("cannot undo the writes of {}: {error}", self.name))
+        let mut losses =
+            self.hardware.machine.lose_power(random_seed(fx)).unwrap_or_else(|error| {
+                abort(format!("cannot undo the writes of {}: {error}", self.name))
+            });
+        // An explanation shows only the first few lines.
+        losses.sort_by_key(|it| {
+            std::cmp::Reverse(if let LostChange::Writes(bytes) = it.change { bytes } else { 0 })
         });
-        // An explanation shows only the first few files.
-        losses.sort_by_key(|it| std::cmp::Reverse(it.bytes));
-        for LostWrites { path, bytes } in losses {
+        for loss in losses {
             fx.mark("unsynced_writes_lost");
-            fx.env().log.push(format!(
-                "power loss: {} lost {}",
-                path.display(),
-                pluralize(bytes, "unsynced byte")
-            ));
+            fx.env().log.push(format!("power loss: {loss}"));
         }
     }
 
-    fn set_up(&mut self, script: &str, fx: Fx<'_>) {
-        let (mut process, mut time) = (self.spawn(script, fx), 0);
+    /// Applies the `CorruptFile` faults since the last event.
+    fn corrupt_files(&mut self, fx: Fx<'_>) {
+        let Hardware { machine, corruptions, last_corruption } = &self.hardware;
+        while let Some(fault) = fx.env().corruptions.get(corruptions.get()).cloned() {
+            corruptions.update(|it| it + 1);
+            let line =
+                match machine.corrupt(Path::new(&fault.path), fault.truncates, random_seed(fx)) {
+                    Ok(Some((path, offset))) if fault.truncates => {
+                        format!("{} was truncated to {offset} bytes", path.display())
+                    }
+                    Ok(Some((path, offset))) => {
+                        format!("a bit of {} was flipped at offset {offset}", path.display())
+                    }
+                    Ok(None) => abort(format!(
+                        "`CorruptFile` found only empty files at `{}` on {}",
+                        fault.path, self.name
+                    )),
+                    Err(error) => abort(format!(
+                        "`CorruptFile` cannot change `{}` on {}: {error}",
+                        fault.path, self.name
+                    )),
+                };
+            fx.env().log.push(format!("corruption: {line}"));
+            self.marks.push("damaged_file_read");
+            last_corruption.replace(Some(line));
+            self.last_damage = None;
+        }
+    }
+
+    /// Returns the files that a `setup` command creates. It runs on a machine of its own, once per process.
+    fn image(&mut self, script: &str, options: &MachineOptions, node: NodeId) -> Arc<Image> {
+        let variables =
+            self.settings.env.0.iter().map(|(name, value)| format!("{}={value}", name.as_str()));
+        let texts = [self.name.clone(), self.settings.host_names().join(" ")]
+            .into_iter()
+            .chain(variables)
+            .chain([script.to_owned()]);
+        let key = (options.directory.clone(), texts.collect());
+        let images = || IMAGES.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(image) = images().get(&key) {
+            return Arc::clone(image);
+        }
+        let machine = new_machine(options);
+        let (mut process, mut time) = (self.spawn(&machine, script, node, node.0.into()), 0);
         loop {
             // The setup precedes the run, so that a certificate from it is already valid.
             let wall = START_OF_RUN - SETUP_TIME_MAX.as_nanos() + time;
             let mut step = process.step(Clocks { monotonic: time, wall, sync_delay: 0 }, None);
-            self.log(&mut step);
+            self.take_lines(STDERR, &mut step).iter().for_each(|it| drop(self.output.remember(it)));
+            let mut assertions = self
+                .take_lines(ASSERTIONS, &mut step)
+                .into_iter()
+                .filter_map(|it| antithesis::parse(&it).ok()?);
+            if let Some(failed) = assertions.find(|it| it.status == AssertionStatus::Violated) {
+                abort(format!("the `setup` of {} reported {failed}", self.name));
+            }
             match step.end {
                 StepEnd::Idle(Some(deadline)) if deadline < SETUP_TIME_MAX.as_nanos() => {
                     time = deadline
@@ -156,13 +248,13 @@ impl Host {
             }
         }
         drop(process);
-        self.machine.finish_setup();
+        Arc::clone(images().entry(key).or_insert(Arc::new(machine.into_image())))
     }
 
-    fn spawn(&self, script: &str, mut fx: Fx<'_>) -> Process {
+    fn spawn(&self, machine: &Machine, script: &str, node: NodeId, seed: u64) -> Process {
         let mut command = Command::new(SHELL);
         // The outer shell is process 1, which reaps orphans and ignores most signals.
-        let redirection = if self.group.is_some() { ">&2" } else { "" };
+        let redirection = if self.group.is_some() || self.session.is_none() { ">&2" } else { "" };
         command
             .args(["-c", &format!(r#"(eval "$1") {redirection}; exit $?"#), "sh", script])
             .env_clear()
@@ -172,8 +264,13 @@ impl Host {
                 ("HOSTNAME", &self.name),
                 ("TZ", "UTC"),
                 ("PYTHONUNBUFFERED", "1"),
+                ("ANTITHESIS_SDK_LOCAL_OUTPUT", supervisor::ASSERTIONS),
+                (
+                    "ANTITHESIS_OUTPUT_DIR",
+                    supervisor::ASSERTIONS.rsplit_once('/').unwrap_or_default().0,
+                ),
             ])
-            .env("ADDRESS", address_of(fx.me()).to_string())
+            .env("ADDRESS", address_of(node).to_string())
             .env(
                 "SERVERS",
                 self.settings.host_names()[..self.settings.server_count() as usize].join(" "),
@@ -181,18 +278,19 @@ impl Host {
             .env("INDEX", self.index.to_string())
             .envs(self.settings.env.0.iter().map(|(name, value)| (name.as_str(), value)));
         let options = Options {
-            seed: random_seed(fx),
+            seed,
             instance: 0,
             step_timeout: self.settings.busy_timeout.into(),
             output_limit: OUTPUT_MAX,
         };
-        Process::spawn_on(require(self.settings.permit), &self.machine, command, options)
+        Process::spawn_on(require(self.settings.permit), machine, command, options)
             .unwrap_or_else(|error| abort_unsupported(&error))
     }
 
     pub fn handle(&mut self, event: Event<Layer>, mut fx: Fx<'_>) {
         let now = fx.monotonic().as_nanos().cast_unsigned();
-        self.machine.advance(now);
+        self.hardware.machine.advance(now);
+        self.corrupt_files(fx);
         self.update_program(now, fx);
         match event {
             Event::Boot(Boot { incarnation, .. }) => {
@@ -202,9 +300,11 @@ impl Host {
             Event::Indication(Arrival { from, msg }) => self.transport.on_packet(from, msg, fx),
             Event::Timer(Timer::Tcp) => self.transport.on_tcp_event(Event::Timer(Retransmit), fx),
             Event::Timer(Timer::Tick) => self.tick = None,
-            Event::Timer(Timer::Timeout(id)) => {
-                self.session.time_out(id).into_iter().for_each(|it| fx.indicate(it))
-            }
+            Event::Timer(Timer::Timeout(id)) => self
+                .session
+                .iter_mut()
+                .flat_map(|it| it.time_out(id))
+                .for_each(|it| fx.indicate(Indication::Completion(it))),
         }
         self.transport.has_input |=
             self.tick.is_none_or(|it| it <= now) || !self.requests.is_empty();
@@ -213,15 +313,16 @@ impl Host {
             self.step(now, fx);
             self.transport.exchange(fx);
         }
+        self.marks.drain(..).for_each(|it| fx.mark(it));
         let deadline = match self.program {
-            Program::Stopped => None,
+            Program::Stopped | Program::Finished => None,
             Program::Ended(_) => Some(now),
             Program::Starting(time) => Some(time),
             Program::Running(_, deadline) => deadline,
         };
         let next = deadline
             .into_iter()
-            .chain(self.machine.advance(now))
+            .chain(self.hardware.machine.advance(now))
             .fold(now + TICK_MAX.as_nanos(), u64::min);
         if self.tick.replace(next) != Some(next) {
             fx.arm(Timer::Tick, SimDuration::from_nanos(next.saturating_sub(now).max(1_000)));
@@ -234,7 +335,9 @@ impl Host {
             self.end_run(step);
         }
         let kills = fx.env().kills;
-        if std::mem::replace(&mut self.kills, kills.begun) != kills.begun {
+        if std::mem::replace(&mut self.kills, kills.begun) != kills.begun
+            && !matches!(self.program, Program::Finished)
+        {
             (self.program, self.last_fault) = (Program::Stopped, Some("a kill"));
         }
         self.program = match self.program {
@@ -244,7 +347,11 @@ impl Host {
             Program::Starting(time) if time <= now => {
                 self.output = Output::default();
                 let script = self.group.as_ref().map_or(&self.settings.client, |it| &it.command);
-                Program::Running(self.spawn(script, fx), Some(now))
+                let node = fx.me();
+                Program::Running(
+                    self.spawn(&self.hardware.machine, script, node, random_seed(fx)),
+                    Some(now),
+                )
             }
             _ => return,
         };
@@ -252,7 +359,7 @@ impl Host {
 
     fn on_request(&mut self, operation: Operation, mut fx: Fx<'_>) {
         if self.group.is_none()
-            && let Some((id, body)) = self.session.start(operation)
+            && let Some((id, body)) = self.session.as_mut().and_then(|it| it.start(operation))
         {
             self.requests.push(body.to_string());
             fx.arm(Timer::Timeout(id), self.settings.timeout);
@@ -274,42 +381,108 @@ impl Host {
             *deadline = next;
         }
         fx.env().reads.syncs += step.syncs;
-        fx.env().log.extend(self.log(&mut step));
-        if !matches!(step.end, StepEnd::Idle(_)) {
-            self.program = Program::Ended(step);
-            return;
+        self.marks.extend((0..step.syncs).map(|_| "sync"));
+        self.hardware
+            .machine
+            .take_read_losses()
+            .into_iter()
+            .for_each(|it| self.on_damaged_file(&it, fx));
+        for stream in [STDERR, ASSERTIONS] {
+            self.take_lines(stream, &mut step)
+                .into_iter()
+                .for_each(|line| self.on_line(stream, line, fx));
         }
-        let responses = self.output.take_lines(STDOUT, step.stdout, false);
+        let responses = self.output.take_lines(STDOUT, std::mem::take(&mut step.stdout), false);
         for line in String::from_utf8_lossy(&responses).lines().filter(|it| !it.is_empty()) {
             let Some(id) =
                 serde_json::from_str::<Value>(line).ok().and_then(|it| it["in_reply_to"].as_u64())
             else {
                 abort(self.report(format!("wrote a line to stdout that is not a JSON object with `in_reply_to`; log to stderr instead\n    line: {}", quote(line))));
             };
-            if let Some(completion) = self.session.complete(id, line) {
+            if let Some(completion) = self.session.as_mut().and_then(|it| it.complete(id, line)) {
                 fx.disarm(Timer::Timeout(id));
-                fx.indicate(completion);
+                fx.indicate(Indication::Completion(completion));
             }
+        }
+        if let Some(exit) = self.client_exit(&step) {
+            self.program = Program::Finished;
+            fx.indicate(Indication::Assertion(exit));
+        } else if !matches!(step.end, StepEnd::Idle(_)) {
+            self.program = Program::Ended(step);
         }
     }
 
-    fn log(&mut self, step: &mut Step) -> Vec<String> {
-        let bytes = self.output.take_lines(
-            STDERR,
-            std::mem::take(&mut step.stderr),
-            !matches!(step.end, StepEnd::Idle(_)),
-        );
-        String::from_utf8_lossy(&bytes).lines().map(|it| self.output.remember(it)).collect()
+    fn on_damaged_file(&mut self, loss: &Loss, fx: Fx<'_>) {
+        fx.env().log.push(format!("reads a damaged file: {loss}"));
+        self.marks.push("damaged_file_read");
+        self.last_damage = Some(loss.to_string());
     }
 
-    /// Ends the run. Only the exit of a server that is known to work here is a failure of that server.
+    /// Handles a line of the log or of the file for assertions.
+    fn on_line(&mut self, stream: usize, line: String, mut fx: Fx<'_>) {
+        let text = match antithesis::parse(&line) {
+            Ok(Some(assertion)) => {
+                let text =
+                    (assertion.status == AssertionStatus::Held).then(|| assertion.message.clone());
+                fx.indicate(Indication::Assertion(assertion));
+                text
+            }
+            Ok(None) if stream == STDERR => {
+                fx.env().log.push(self.output.remember(&line));
+                Some(line)
+            }
+            Ok(None) => None,
+            Err(error) => abort(self.report(format!(
+                "wrote an invalid assertion: {error}\n    line: {}",
+                quote(&line)
+            ))),
+        };
+        let matching = self
+            .settings
+            .marks
+            .0
+            .iter()
+            .filter(|(_, pattern)| text.as_ref().is_some_and(|it| it.contains(pattern)));
+        self.marks.extend(matching.map(|(name, _)| intern(name.as_str())));
+    }
+
+    fn take_lines(&mut self, stream: usize, step: &mut Step) -> Vec<String> {
+        let bytes =
+            std::mem::take(if stream == STDERR { &mut step.stderr } else { &mut step.assertions });
+        let bytes = self.output.take_lines(stream, bytes, !matches!(step.end, StepEnd::Idle(_)));
+        String::from_utf8_lossy(&bytes).lines().map(str::to_owned).collect()
+    }
+
+    /// Returns the result of a client that has exited, unless it could not run here or still had operations to translate.
+    fn client_exit(&self, step: &Step) -> Option<Assertion> {
+        let (StepEnd::Exited(status), None, None) = (step.end, &self.group, &step.unsupported_call)
+        else {
+            return None;
+        };
+        let message = status.to_string();
+        let (status, details) = match status.code() {
+            Some(0) if self.session.is_none() => (AssertionStatus::Held, String::new()),
+            // The shell has not found or could not execute the command.
+            Some(0 | 126 | 127) => return None,
+            _ => (AssertionStatus::Violated, self.report(self.describe_end(step))),
+        };
+        Some(Assertion { kind: AssertionKind::Exit, message, status, details })
+    }
+
+    /// Ends the run. The exit of a server is its failure only if it has served, or has run until a fault.
     fn end_run(&self, step: &Step) -> ! {
         let restart = self.last_fault.map(|fault| format!(" after it was restarted from {fault}"));
         let is_failure = self.group.is_some()
-            && self.machine.has_served()
+            && (self.hardware.machine.has_served() || restart.is_some())
             && step.unsupported_call.is_none()
             && matches!(step.end, StepEnd::Exited(status) if !status.success() || restart.is_some());
-        let problem = self.describe_end(step) + &restart.unwrap_or_default();
+        let damage = self
+            .last_damage
+            .clone()
+            .or(self.hardware.last_corruption.borrow().clone())
+            .map(|it| format!("\n    last damaged file: {it}"));
+        let problem =
+            self.describe_end(step) + &restart.unwrap_or_default() + &damage.unwrap_or_default();
         match is_failure {
             true => resume_unwind(Box::new(self.report(problem))),
             false => abort(self.report(problem)),
@@ -333,7 +506,7 @@ impl Host {
                 format!("hung in the system call `{call}`, which cannot block in a simulation")
             }
             (StepEnd::TimedOut, None) => format!(
-                "hung in a loop, or needs more than {limit} of real time per virtual second (`busy_timeout`)"
+                "hung in a loop, or needs more than {limit} of CPU time per virtual second (`busy_timeout`)"
             ),
             (StepEnd::TooMuchOutput, _) => {
                 format!("wrote more than {} MiB of output for one event", OUTPUT_MAX >> 20)

@@ -8,10 +8,9 @@ use std::rc::Rc;
 
 use kernel::prelude::*;
 use macros::payload;
-use supervisor::Machine;
 
 use super::ServersSettings;
-use super::host::Host;
+use super::host::{Hardware, Host};
 use super::transport::Packet;
 use crate::maelstrom::MaelstromPort;
 
@@ -36,7 +35,7 @@ pub enum Timer {
 #[display("a new file system")]
 pub struct Volume {
     #[serde(skip)]
-    machine: Opaque<Option<Machine>>,
+    machine: Opaque<Option<Hardware>>,
 }
 
 impl Disk for Volume {
@@ -74,7 +73,7 @@ impl Protocol for Layer {
     fn on(&mut self, event: Event<Self>, fx: &mut impl Effects<Self>) {
         if let Event::Boot(Boot { disk: Volume { machine }, .. }) = &event {
             let host = Host::boot(self.settings.0.clone(), machine.0.clone(), fx);
-            fx.persist(Volume { machine: Opaque(Some(host.machine.clone())) });
+            fx.persist(Volume { machine: Opaque(Some(host.hardware.clone())) });
             self.host.0 = Some(Rc::new(RefCell::new(host)));
         }
         self.host

@@ -1,8 +1,9 @@
 //! Unmodified network servers as nodes.
 //!
 //! Each node is a supervised [`Machine`](supervisor::Machine) whose sockets use the simulated network. The last nodes
-//! run a client program, which translates the operations of a Maelstrom workload for the servers.
+//! run a client program, which translates the operations of a Maelstrom workload for the servers, or drives itself.
 
+mod antithesis;
 mod host;
 mod layer;
 mod transport;
@@ -12,12 +13,14 @@ use std::ops::Range;
 use std::path::PathBuf;
 
 use base::link::tcp::TcpSettings;
+use kernel::port_spec::PropertySpec;
 use kernel::prelude::*;
-use kernel::protocol_spec::{ExternalProgram, FaultModel, Permit};
-use kernel::settings::Named;
+use kernel::protocol_spec::{Declarations, ExternalProgram, FaultModel, Permit};
+use kernel::settings::{MarkInfo, Named, Settings as _};
 use macros::Settings;
 
-use crate::maelstrom::{MaelstromPort, Request, Workload};
+use crate::maelstrom::{MaelstromPort, Request, Workload, assertions};
+use crate::output::intern;
 
 const SHELL: &str = "/bin/sh";
 /// The name of the group of client nodes.
@@ -30,24 +33,28 @@ const NODES_MAX: u32 = 250;
 #[derive(Clone, Debug, Settings)]
 #[settings(validate = ServersSettings::validate)]
 #[marks(
-    mapped_file_kept = "a power loss spared the files that were mapped for writing, because stores to memory are not tracked",
+    sync = "a program started to sync a file or a directory",
+    damaged_file_read = "a program read a file that a fault had damaged",
+    mapped_file_kept = "a power loss spared a mapped file, because stores are tracked only in files of up to 64 MiB",
     ..TcpSettings::MARKS
 )]
 pub struct ServersSettings {
-    /// Operations that the client program implements.
-    workload: Workload,
+    /// Operations that the client program implements. Without it, the client drives itself.
+    workload: Option<Workload>,
     /// Groups of servers. The members of `etcd` have the host names `etcd-0`, `etcd-1` and so on.
     servers: Named<ServerGroup>,
-    /// Shell command of the remaining nodes. It reads requests and writes responses, as one JSON object per line.
+    /// Shell command of the remaining nodes. With a `workload`, it reads requests and writes responses, as one JSON object per line.
     client: String,
     /// Environment variables, in addition to `PATH`, `HOME`, `HOSTNAME`, `ADDRESS`, `INDEX` and `SERVERS`.
     env: Named<String>,
+    /// Marks, each with a text. A node emits the mark for each line of its log that contains the text.
+    marks: Named<String>,
     /// Directory that the commands see as `/scenario`, relative to the scenario file.
     directory: PathBuf,
     /// Time after which an operation without a response counts as timed out.
     #[setting(default = "5s", positive)]
     timeout: SimDuration,
-    /// Maximum real time that a node takes for one second of virtual time. More is reported as a hang.
+    /// Maximum CPU time that a node takes for one second of virtual time. More is reported as a hang.
     #[setting(default = "1min", positive)]
     busy_timeout: SimDuration,
     #[setting(value = reader.nodes())]
@@ -60,7 +67,7 @@ pub struct ServersSettings {
 struct ServerGroup {
     /// Shell command that runs the server in the foreground. It starts in the node's private directory, `/data`.
     command: String,
-    /// Shell command that initializes an empty disk. It takes no time and has no network, and its files are synced.
+    /// Shell command that initializes an empty disk. It takes no time, has no network and does not depend on the seed. Its files are synced.
     setup: Option<String>,
     /// Number of nodes.
     #[setting(default = 1, range = 1..=100)]
@@ -76,6 +83,19 @@ impl ServersSettings {
             if !is_word || text.len() > 50 || text == CLIENT {
                 let label = "expected a word of lowercase letters and digits, other than `client`";
                 reader.error(ErrorKind::Malformed, name.span, "invalid host name", label);
+            }
+        }
+        for (name, text) in &self.marks.0 {
+            let is_word = name.as_str().starts_with(|it: char| it.is_ascii_lowercase())
+                && name.as_str().bytes().all(|it| it.is_ascii_alphanumeric() || it == b'_');
+            if !is_word || text.is_empty() || Self::MARKS.iter().any(|it| it.name == name.as_str())
+            {
+                reader.error(
+                    ErrorKind::Malformed,
+                    name.span,
+                    "invalid mark",
+                    "expected a new name such as `became_leader`, with a text that is not empty",
+                );
             }
         }
         let (title, label) = match self.server_count() {
@@ -141,6 +161,7 @@ impl ProtocolSpec for ServersSettings {
             ("Byzantine", "run a modified server in a separate group"),
         ],
         is_black_box: true,
+        implied_property: Some(assertions::NAME),
         has_own_transport: true,
         fault_free_only: &["total_availability"],
         limit_marks: &["mapped_file_kept"],
@@ -158,7 +179,37 @@ impl ProtocolSpec for ServersSettings {
     type Links = FairLoss;
 
     fn check(&self, reader: &dyn Reader, request: &Request) {
-        self.workload.check(reader, request);
+        match self.workload {
+            Some(workload) => workload.check(reader, request),
+            None => reader.error(
+                ErrorKind::Conflict,
+                "do",
+                "this client drives itself, and accepts no operations",
+                "give the protocol a `workload`, or remove this entry",
+            ),
+        }
+    }
+
+    fn declarations(&self) -> Option<Declarations> {
+        let own = self.marks.0.iter().map(|(name, text)| MarkInfo {
+            name: intern(name.as_str()),
+            description: intern(&format!("a node logged \"{text}\"")),
+        });
+        (!self.marks.0.is_empty()).then(|| Declarations {
+            links: "FairLoss",
+            message_kinds: None,
+            marks: Vec::from_iter(Self::MARKS.iter().copied().chain(own)).leak(),
+            gauges: &[],
+            operations: None,
+        })
+    }
+
+    fn properties(&self) -> Vec<PropertySpec<MaelstromPort>> {
+        vec![assertions::property(if self.workload.is_some() {
+            0..0
+        } else {
+            self.server_count()..self.nodes
+        })]
     }
 
     fn fault_assumptions(&self, _: u32) -> FaultAssumptions {

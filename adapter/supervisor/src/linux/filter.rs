@@ -32,6 +32,8 @@ const MACHINE: Calls = calls! {
     SYS_open SYS_openat SYS_openat2 SYS_creat SYS_stat SYS_lstat SYS_fstat SYS_newfstatat SYS_statx SYS_statfs SYS_fstatfs
     SYS_pwrite64 SYS_pwritev SYS_pwritev2 SYS_splice SYS_copy_file_range SYS_truncate SYS_ftruncate SYS_fallocate
     SYS_fsync SYS_fdatasync SYS_sync SYS_syncfs SYS_msync SYS_utimensat
+    SYS_mkdir SYS_mkdirat SYS_rmdir SYS_unlink SYS_unlinkat SYS_rename SYS_renameat SYS_renameat2
+    SYS_link SYS_linkat SYS_symlink SYS_symlinkat
 };
 /// Calls that work only as long as they do not block.
 const BLOCKING: Calls = calls! {

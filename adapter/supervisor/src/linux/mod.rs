@@ -8,6 +8,7 @@ mod futex;
 mod io;
 mod machine;
 mod processes;
+mod schedule;
 mod signals;
 mod spin;
 mod sys;
@@ -32,7 +33,8 @@ use rand_chacha::rand_core::SeedableRng;
 
 use crate::{Clocks, Options, Step, StepEnd};
 use affinity::{PinnedThread, pin_thread};
-pub use machine::Machine;
+pub use machine::{Image, Machine};
+use schedule::Schedule;
 use sys::Tid;
 use system_calls::{Rejections, SPIN_PAUSE};
 use thread::{Process, State, Thread};
@@ -82,11 +84,15 @@ pub struct Supervisor {
     /// The wall clock minus the monotonic clock, in nanoseconds and modulo 2⁶⁴.
     wall_offset: u64,
     entropy: ChaCha8Rng,
+    /// The choices of the scheduler. Without a machine, threads take turns and are never preempted at a system call.
+    schedule: Option<Schedule>,
     stdin: File,
     /// Input that does not fit in the pipe yet.
     pending_input: VecDeque<u8>,
     /// Standard output and standard error.
     outputs: [Output; 2],
+    /// The bytes that the program has written to [`ASSERTIONS`](crate::ASSERTIONS) in the current step.
+    assertions: Vec<u8>,
     sync_delay: u64,
     syncs: u64,
     rejections: Rejections,
@@ -149,6 +155,8 @@ impl Supervisor {
             Result::Ok((group, sys::wait(group).ok_or_else(Error::last_os_error)?.0))
         })?;
         let mut supervisor = Supervisor {
+            schedule: machine.as_ref().map(|_| Schedule::new(options.seed)),
+            assertions: Vec::new(),
             rejections: machine.as_ref().map(Machine::rejections).unwrap_or_default(),
             options,
             machine,
@@ -192,7 +200,7 @@ impl Supervisor {
         self.wall_offset = clocks.wall.wrapping_sub(clocks.monotonic);
         self.sync_delay = clocks.sync_delay;
         self.pending_input.extend(input);
-        self.watchdog.iter().for_each(Watchdog::start);
+        self.watchdog.iter().for_each(|it| it.start(clocks.monotonic / time::SECOND));
         let mut end = self.run_until_idle(clocks.monotonic.saturating_add(LOOKAHEAD));
         if self.watchdog.iter().any(Watchdog::stop) {
             end = StepEnd::TimedOut;
@@ -202,6 +210,7 @@ impl Supervisor {
             stdout,
             stderr,
             end,
+            assertions: std::mem::take(&mut self.assertions),
             syncs: std::mem::take(&mut self.syncs),
             unsupported_call: match end {
                 StepEnd::TimedOut => self.blocking_call.take(),
@@ -243,9 +252,12 @@ impl Supervisor {
         self.machine.as_ref().is_some_and(|it| it.network().pump())
     }
 
-    /// Runs the first thread that can continue. Returns `false` if there is none.
+    /// Runs a thread that can continue. Returns `false` if there is none.
     fn run_next(&mut self) -> bool {
-        let woken = (0..self.threads.len()).find_map(|index| Some((index, self.try_wake(index)?)));
+        let count = self.threads.len();
+        let first = self.schedule.as_mut().map_or(0, |it| it.first_candidate(count));
+        let woken =
+            (first..count).chain(0..first).find_map(|index| Some((index, self.try_wake(index)?)));
         let Some((index, wakeup)) = woken else {
             return false;
         };
@@ -254,7 +266,8 @@ impl Supervisor {
         };
         let (state, wait) =
             (std::mem::replace(&mut thread.state, State::Ready), std::mem::take(&mut thread.wait));
-        let retries = wakeup == Wakeup::Event && matches!(state, State::Retrying(..));
+        let retries = wakeup == Wakeup::Event && matches!(state, State::Retrying(..))
+            || matches!(state, State::Preempted);
         let is_spinning = matches!(state, State::Spinning);
         if wakeup == Wakeup::Timeout {
             self.time_out(&mut thread, &state);
@@ -301,13 +314,13 @@ impl Supervisor {
     /// Completes a call that has reached its deadline.
     fn time_out(&self, thread: &mut Thread, state: &State) {
         let result = match state {
-            State::Throttled | State::Spinning => return,
+            State::Throttled | State::Preempted | State::Spinning => return,
             State::Polling(_, writes) => {
                 writes.iter().for_each(|(address, bytes)| thread.id.write(*address, bytes));
                 0
             }
             State::Syncing(inode, end) => {
-                self.machine.iter().for_each(|it| it.cache().sync(*inode, *end));
+                self.machine.iter().for_each(|it| it.cache().persist(*inode, *end));
                 0
             }
             State::Futex(..) => -libc::ETIMEDOUT,
@@ -330,7 +343,7 @@ impl Supervisor {
             let continues = match stop.into_raw() >> 16 {
                 libc::PTRACE_EVENT_SECCOMP => {
                     *thread.registers = thread.id.registers();
-                    self.on_system_call(&mut thread)
+                    !self.preempt(&mut thread) && self.on_system_call(&mut thread)
                 }
                 libc::PTRACE_EVENT_CLONE | libc::PTRACE_EVENT_FORK => {
                     self.on_clone(&thread);
@@ -361,6 +374,15 @@ impl Supervisor {
         }
     }
 
+    /// Returns whether the schedule suspends a thread before its system call is handled.
+    fn preempt(&mut self, thread: &mut Thread) -> bool {
+        let Some(deadline) = self.schedule.as_mut().and_then(|it| it.preempt(self.now)) else {
+            return false;
+        };
+        (thread.state, thread.wait.deadline) = (State::Preempted, Some(deadline));
+        true
+    }
+
     /// Lets a thread execute until it stops or is found to be spinning. Returns `None` if it has exited.
     fn resume(
         &mut self,
@@ -374,7 +396,7 @@ impl Supervisor {
             clocks.now.store(self.now, Relaxed);
             clocks.wall_offset.store(self.wall_offset, Relaxed);
         }
-        self.watchdog.iter().for_each(|it| it.set_running(Some(thread.id)));
+        self.watchdog.iter().for_each(|it| it.resume(thread.id, thread.process.id));
         let stop = loop {
             if may_spin && self.has_threads(thread.process.id) {
                 let Err(pending) = spin::find_cycle(thread) else {
@@ -391,13 +413,14 @@ impl Supervisor {
             self.blocking_call = thread.id.registers().orig_rax.try_into().ok().map(filter::name);
             may_spin = true;
         };
-        self.watchdog.iter().for_each(|it| it.set_running(None));
+        self.watchdog.iter().for_each(Watchdog::suspend);
         self.now = clocks.map_or(self.now, |it| it.now.load(Relaxed));
         stop
     }
 
     fn has_too_much_output(&self) -> bool {
-        self.outputs[0].bytes.len() + self.outputs[1].bytes.len() > self.options.output_limit
+        self.outputs[0].bytes.len() + self.outputs[1].bytes.len() + self.assertions.len()
+            > self.options.output_limit
     }
 }
 

@@ -89,7 +89,9 @@ impl Supervisor {
             .or_else(|| self.time_call(thread))
             .or_else(|| io::poll_call(thread))
             .or_else(|| self.host_call(thread))
-            .or_else(|| self.machine.as_ref()?.call(thread, self.clock(CLOCK_REALTIME)))
+            .or_else(|| self.sync_mapping(thread))
+            .or_else(|| self.machine.as_ref()?.directory_call(thread, self.now))
+            .or_else(|| self.machine.as_ref()?.call(thread, self.now, self.clock(CLOCK_REALTIME)))
             .or_else(|| self.descriptor_call(thread))
             .unwrap_or(Outcome::Execute)
     }

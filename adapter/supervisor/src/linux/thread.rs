@@ -65,6 +65,8 @@ pub enum State {
     Sleeping,
     /// The call is complete, but the thread continues only at its deadline.
     Throttled,
+    /// The call has not been handled yet, and the thread continues at its deadline.
+    Preempted,
     /// The thread is in a loop that only another thread can end.
     Spinning,
     /// The thread waits on the futex at this address, which had this value.

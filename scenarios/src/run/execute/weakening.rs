@@ -61,6 +61,7 @@ impl FaultClass {
             FaultKind::LostWrites { .. }
             | FaultKind::TornWrite { .. }
             | FaultKind::FullDisk { .. }
+            | FaultKind::CorruptFile { .. }
             | FaultKind::FailingDisk { .. } => FaultClass::Disk,
             FaultKind::Skew { .. } | FaultKind::Drift { .. } | FaultKind::Step { .. } => {
                 FaultClass::Clock

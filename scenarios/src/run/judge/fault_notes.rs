@@ -61,6 +61,7 @@ const fn why_no_effect(kind: &FaultKind) -> &'static str {
     match kind {
         FaultKind::Crash { .. }
         | FaultKind::Kill { .. }
+        | FaultKind::CorruptFile { .. }
         | FaultKind::Pause { .. }
         | FaultKind::Leave { .. }
         | FaultKind::Churn { .. } => "its target was already down",
@@ -129,7 +130,7 @@ fn why_outside_model(
             restart(*disk == DiskAfterCrash::Lost)
         }
         FaultKind::Churn { .. } => restart(false),
-        FaultKind::LostWrites { .. } => Some(STABLE_STORAGE),
+        FaultKind::CorruptFile { .. } | FaultKind::LostWrites { .. } => Some(STABLE_STORAGE),
         FaultKind::Byzantine { behavior, .. } => {
             let is_tolerated = behavior.iter().all(|behavior| match behavior {
                 BehaviorSpec::Forge { .. } => scenario.links.is_authenticated(),

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use base::byzantine;
 use engine::sim::{self, Action, DiskFault, NetworkPartition, NodeBitSet};
+use kernel::env::FileCorruption;
 use kernel::id::NodeId;
 use kernel::random::{Delay, DrawKey, Draws, Purpose, Sampler};
 use kernel::time::SimDuration;
@@ -12,8 +13,8 @@ use kernel::time::SimDuration;
 use super::identity::fault_stream;
 use super::to_u32;
 use crate::format::{
-    BehaviorSpec, DiskAfterCrash, Drift, FaultDuration, FaultKind, FaultSpec, Flap, LostReceivers,
-    NodeSet, ResumeOrder, Scenario, Skew, TriggerEvent, TriggerSpec,
+    BehaviorSpec, DiskAfterCrash, Drift, FaultDuration, FaultKind, FaultSpec, FileDamage, Flap,
+    LostReceivers, NodeSet, ResumeOrder, Scenario, Skew, TriggerEvent, TriggerSpec,
 };
 
 /// All node faults and partitions of a run.
@@ -111,6 +112,17 @@ impl<'a> FaultPlanner<'a> {
                 Action::Slow { node, processing }
             }),
             FaultKind::Kill { node } => self.add_to_nodes(node, list, Action::Kill),
+            FaultKind::CorruptFile { node, path, damage } => {
+                self.add_to_nodes(node, list, |node| {
+                    Action::CorruptFile(
+                        node,
+                        FileCorruption {
+                            path: path.clone(),
+                            truncates: *damage == FileDamage::Truncate,
+                        },
+                    )
+                })
+            }
             FaultKind::BrownOut { node, factor } => {
                 #[expect(
                     clippy::cast_possible_truncation,
@@ -465,6 +477,9 @@ impl FaultWording {
             FaultKind::Byzantine { behavior, .. } => {
                 let names: Vec<&str> = behavior.iter().map(BehaviorSpec::name).collect();
                 action += &format!(" ({})", names.join(", "));
+            }
+            FaultKind::CorruptFile { path, .. } => {
+                action = format!("corruption of a file at `{path}`")
             }
             FaultKind::Eavesdrop { .. } => action = "eavesdropper".to_owned(),
             FaultKind::Degrade { to, loss, delay, .. } => {

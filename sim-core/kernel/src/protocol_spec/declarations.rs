@@ -9,8 +9,8 @@ use crate::settings::metadata::Choices;
 pub struct Declarations {
     /// The name of the required link guarantee, such as `Reliable`.
     pub links: &'static str,
-    /// The kinds of the protocol's messages.
-    pub message_kinds: &'static [&'static str],
+    /// The kinds of the protocol's messages, or `None` for those of its type.
+    pub message_kinds: Option<&'static [&'static str]>,
     /// The marks that the protocol can emit.
     pub marks: &'static [MarkInfo],
     /// The gauges that the protocol reports.

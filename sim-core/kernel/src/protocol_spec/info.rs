@@ -24,6 +24,8 @@ pub struct ProtocolInfo {
     /// Pairs of a fault that a scenario must not inject and the suggested alternative. The default lists `Kill`, which a
     /// protocol has to [implement](crate::env::Kills).
     pub unsupported_faults: &'static [(&'static str, &'static str)],
+    /// A safety property that every scenario checks, even if it does not assert it.
+    pub implied_property: Option<&'static str>,
     /// Whether only the operations and the logs of the nodes are meaningful, and not their messages, timers or writes. A
     /// search then injects faults at random times and shrinks only those faults, and an explanation shows no messages.
     pub is_black_box: bool,
@@ -72,7 +74,11 @@ impl ProtocolInfo {
             source: "",
             layers: &[],
             fault_model: FaultModel::CrashStop,
-            unsupported_faults: &[("Kill", "use `Crash`")],
+            unsupported_faults: &[
+                ("Kill", "use `Crash`"),
+                ("CorruptFile", "use `TornWrite` or `LostWrites`"),
+            ],
+            implied_property: None,
             is_black_box: false,
             has_own_transport: false,
             is_synchronous: false,

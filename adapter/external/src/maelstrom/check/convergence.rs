@@ -102,6 +102,9 @@ pub fn convergence(history: &History, end: &RunEnd) -> Result<CheckResult, Viola
                 .is_some_and(|read| broadcasts(history).all(|(_, message)| contains(read, message)))
         });
     }
+    if !lagging.is_empty() {
+        super::availability::find_outage(history, end)?;
+    }
     Ok(match Vec::from_iter(lagging) {
         nodes if nodes.is_empty() => CheckResult::Held(format!(
             "{} reached {}",

@@ -9,7 +9,7 @@ use kernel::summary::pluralize;
 use kernel::time::SimTime;
 
 use crate::maelstrom::outcome::{KEY_DOES_NOT_EXIST, PRECONDITION_FAILED};
-use crate::maelstrom::{MaelstromPort, Operation, Outcome, Reply};
+use crate::maelstrom::{Indication, MaelstromPort, Operation, Outcome, Reply};
 
 /// An operation and its outcome.
 #[derive(Clone, Debug, Hash)]
@@ -80,6 +80,8 @@ pub struct History {
     pub calls: Vec<Call>,
     /// The nodes that are up.
     pub live_nodes: BTreeSet<NodeId>,
+    /// The number of nodes.
+    pub nodes: u32,
     /// For each node, the start of its incarnation and the indices of the operations since then.
     incarnations: BTreeMap<NodeId, (SimTime, Vec<usize>)>,
     /// The indices of the completed operations, in the order of their completions.
@@ -88,7 +90,7 @@ pub struct History {
 
 impl History {
     pub fn new(nodes: u32) -> History {
-        History { live_nodes: (0..nodes).map(NodeId).collect(), ..History::default() }
+        History { nodes, live_nodes: (0..nodes).map(NodeId).collect(), ..History::default() }
     }
 
     pub fn observe(&mut self, moment: Moment, observation: &Observation<'_, MaelstromPort>) {
@@ -96,7 +98,7 @@ impl History {
             Observation::Requested(node, request) => {
                 self.invoke(moment, node, request.operation.clone())
             }
-            Observation::Indicated(node, completion) => {
+            Observation::Indicated(node, Indication::Completion(completion)) => {
                 self.complete(moment, node, completion.index, completion.outcome.clone());
                 if let Some(index) = self.completion_order.last().filter(|_| completion.is_final) {
                     self.calls[*index].operation = completion.operation.clone();

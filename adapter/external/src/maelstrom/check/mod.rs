@@ -1,5 +1,7 @@
 //! The properties and metrics of Maelstrom's workloads. As in Jepsen, each is a function of the clients' history.
 
+pub mod assertions;
+mod availability;
 mod convergence;
 mod history;
 mod jepsen;
@@ -145,6 +147,7 @@ fn checks() -> Vec<(PropertyInfo, Check)> {
             .cross_node(),
             |history, _| transactions::check(history, Isolation::StrictSerializable),
         ),
+        (PropertyInfo::new("availability", PropertyKind::Liveness, "The operations of each client succeed again when no fault is in effect."), availability::availability),
         (PropertyInfo::new("convergence", PropertyKind::Liveness, "Every read after the deadline reflects each acknowledged broadcast, addition or message of a log.").cross_node(), convergence::convergence),]
 }
 
@@ -210,7 +213,10 @@ impl Property<MaelstromPort> for HistoryChecker {
 
     fn finish(&mut self, end: &RunEnd) -> CheckResult {
         let cached = self.cached_result.take().filter(|_| self.is_cacheable);
-        let check = || (self.check)(&self.history, end).unwrap_or_else(CheckResult::Violated);
+        let check = || {
+            let result = (self.check)(&self.history, end).unwrap_or_else(CheckResult::Violated);
+            availability::require_service(&self.history, end, result)
+        };
         self.cached_result.insert(cached.unwrap_or_else(check)).clone()
     }
 }
@@ -245,9 +251,15 @@ fn valid_responses(history: &History, end: &RunEnd) -> Result<CheckResult, Viola
         Some((name, (_, count))) => CheckResult::Pending(format!(
             "no `{name}` succeeded, and {count} failed without a fault"
         )),
-        None => {
-            CheckResult::held(counts.values().map(|count| count.0).sum(), "successful response")
-        }
+        None => match (
+            CheckResult::held(counts.values().map(|count| count.0).sum(), "successful response"),
+            availability::describe_clients(history),
+        ) {
+            (CheckResult::Held(text), Some(clients)) => {
+                CheckResult::Held(format!("{text} ({clients})"))
+            }
+            (result, _) => result,
+        },
     })
 }
 

@@ -6,11 +6,12 @@ use libc::*;
 use rand_chacha::rand_core::Rng;
 use rustix::fs::{Stat, fcntl_getfl, fstat, tell};
 
+use super::journal::Target;
 use super::root::PROC_FILES;
 use super::{Machine, PageCache};
 use crate::START_OF_RUN;
 use crate::linux::Supervisor;
-use crate::linux::io::Transfer;
+use crate::linux::io::{Transfer, is_read};
 use crate::linux::sys::Descriptor;
 use crate::linux::system_calls::{Outcome, error};
 use crate::linux::thread::{State, Thread};
@@ -24,12 +25,12 @@ const STABLE_ENTRIES: [&str; 9] =
 
 impl Machine {
     /// Handles the calls that do not change or wait for an open file.
-    pub(in crate::linux) fn call(&self, thread: &Thread, wall: u64) -> Option<Outcome> {
+    pub(in crate::linux) fn call(&self, thread: &Thread, now: u64, wall: u64) -> Option<Outcome> {
         let (number, [first, second, third, ..]) = thread.call();
         Some(match number {
             SYS_socket => self.network().create_socket(thread),
-            SYS_open => self.open(thread, 0, wall),
-            SYS_openat => self.open(thread, 1, wall),
+            SYS_open => self.open(thread, 0, now, wall),
+            SYS_openat => self.open(thread, 1, now, wall),
             SYS_stat | SYS_lstat | SYS_fstat => self.stat(thread, second),
             SYS_newfstatat => self.stat(thread, third),
             // Programs fall back to the older calls.
@@ -45,15 +46,18 @@ impl Machine {
                 }
                 Outcome::Execute
             }
-            // A file that is known to be mapped has no unsynced writes.
-            SYS_msync if self.has_mapped_files() => Outcome::Return(0),
+
             SYS_sync | SYS_syncfs | SYS_msync => {
                 self.cache().sync_all();
                 Outcome::Return(0)
             }
             SYS_truncate | SYS_creat => {
+                // The directory entry of `creat` is not recorded.
+                if number == SYS_creat {
+                    self.cache().journal.commit();
+                }
                 self.change_file(thread, [AT_FDCWD as u64, first], |cache, inode| {
-                    cache.sync(inode, u64::MAX);
+                    cache.persist(inode, u64::MAX);
                     cache.modified.insert(inode, wall);
                 })
             }
@@ -93,7 +97,7 @@ impl Machine {
     }
 
     /// Handles an `open` whose path is the argument at `index`.
-    fn open(&self, thread: &Thread, index: usize, wall: u64) -> Outcome {
+    fn open(&self, thread: &Thread, index: usize, now: u64, wall: u64) -> Outcome {
         let (number, mut arguments) = thread.call();
         let bytes = thread.id.read(arguments[index], 64);
         let path = bytes.split(|it| *it == 0).next().and_then(|it| str::from_utf8(it).ok());
@@ -115,13 +119,27 @@ impl Machine {
             thread.id.write(thread.scratch(), format!("/.proc/{position}\0").as_bytes());
             return Outcome::Return(thread.execute_instead(number, &arguments));
         }
-        if arguments[index + 1] as c_int & (O_CREAT | O_TRUNC) != 0
+
+        let (flags, directory) = (
+            arguments[index + 1] as c_int,
+            if index == 0 { AT_FDCWD as u64 } else { arguments[0] },
+        );
+        let target =
+            (flags & O_CREAT != 0).then(|| self.locate(thread, [directory, arguments[index]]));
+        if flags & (O_CREAT | O_TRUNC) != 0
             && let Some(Ok(status)) = thread.file(thread.execute().cast_unsigned()).map(fstat)
             && status.st_dev == self.0.device
             && status.st_size == 0
         {
             self.cache().modified.insert(status.st_ino, wall);
-            self.cache().sync(status.st_ino, u64::MAX);
+            self.cache().persist(status.st_ino, u64::MAX);
+            match target {
+                Some(Ok(target)) if target.inode.is_none() => self.record_creation(target, now),
+                Some(Ok(Target { inode, .. })) if inode == Some(status.st_ino) => (),
+                // The path may lead through a symbolic link.
+                Some(_) => self.cache().journal.commit(),
+                None => (),
+            }
         }
         Outcome::Execute
     }
@@ -142,6 +160,13 @@ impl Machine {
             };
             words[TIMES..].copy_from_slice([time; 3].as_flattened());
             if device == self.0.device {
+                // A program that uses `pread`, which is not intercepted, usually asks for the size first.
+                if thread.call().0 == SYS_fstat
+                    || thread.call().0 == SYS_newfstatat
+                        && thread.call().1[3] as c_int & AT_EMPTY_PATH != 0
+                {
+                    self.cache().note_read(inode);
+                }
                 words[0] = 1;
             }
             thread.id.write_words(address, &words);
@@ -160,7 +185,18 @@ impl Supervisor {
         status: &Stat,
     ) -> Option<Outcome> {
         let (number, [_, second, third, fourth, ..]) = thread.call();
-        if status.st_dev != machine.0.device || crate::linux::io::is_read(number) {
+        if status.st_dev != machine.0.device {
+            return None;
+        }
+        if status.st_ino == machine.0.assertions && matches!(number, SYS_write | SYS_writev) {
+            let bytes = Transfer::of(thread).gather(thread);
+            self.assertions.extend(&bytes);
+            return Some(Outcome::Return(bytes.len() as i64));
+        }
+        if is_read(number) || number == SYS_mmap {
+            machine.cache().note_read(status.st_ino);
+        }
+        if is_read(number) {
             return None;
         }
         let (mut cache, inode, size) =
@@ -172,14 +208,17 @@ impl Supervisor {
             }
             _ if flags & O_ACCMODE == O_RDONLY => return None,
             SYS_mmap if third as c_int & (PROT_READ | PROT_WRITE) == PROT_READ => return None,
-            SYS_mmap => _ = cache.mapped.insert(inode),
+            SYS_mmap => {
+                cache.map(file, inode, self.now);
+                return None;
+            }
             _ => _ = cache.modified.insert(inode, self.clock(CLOCK_REALTIME)),
         }
         let is_write = matches!(number, SYS_write | SYS_writev | SYS_pwrite64 | SYS_pwritev);
         match (number, second as c_int) {
             _ if is_write && flags & O_DSYNC != 0 => {
-                cache.sync(inode, u64::MAX);
                 thread.execute();
+                cache.persist(inode, u64::MAX);
                 return Some(self.wait_for_disk(State::Throttled));
             }
             _ if is_write => {
@@ -200,9 +239,39 @@ impl Supervisor {
                     .map(|()| Outcome::Return(0));
             }
             (SYS_ftruncate, _) if second > size => _ = cache.extend(file, inode, second),
-            _ => cache.sync(inode, u64::MAX),
+            // These two can block, so the kernel executes them later.
+            (SYS_splice | SYS_sendfile, _) => cache.persist(inode, u64::MAX),
+            // The change is durable at once, and so are the earlier changes of the file and its names.
+            _ => {
+                thread.execute();
+                cache.persist(inode, u64::MAX);
+                return Some(Outcome::Execute);
+            }
         }
         None
+    }
+
+    /// Handles an `msync` within one mapping. It syncs the whole file.
+    pub(in crate::linux) fn sync_mapping(&mut self, thread: &Thread) -> Option<Outcome> {
+        let (machine, (SYS_msync, [address, length, flags, ..])) =
+            (self.machine.as_ref()?, thread.call())
+        else {
+            return None;
+        };
+        // Linux ignores `MS_ASYNC`.
+        if flags as c_int & MS_SYNC == 0 {
+            return Some(Outcome::Return(0));
+        }
+        let maps = std::fs::read(format!("/proc/{}/maps", thread.id.0)).ok()?;
+        let inode = String::from_utf8_lossy(&maps).lines().find_map(|line| {
+            let mut fields =
+                line.split([' ', '-']).take(2).map(|it| u64::from_str_radix(it, 16).ok());
+            let (start, end) = (fields.next()??, fields.next()??);
+            (start <= address && address.saturating_add(length) <= end)
+                .then(|| line.split(' ').nth(4)?.parse().ok())?
+        })?;
+        let end = machine.cache().writes;
+        Some(self.wait_for_disk(State::Syncing(inode, end)))
     }
 
     fn wait_for_disk(&mut self, state: State) -> Outcome {

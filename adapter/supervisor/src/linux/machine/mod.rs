@@ -1,28 +1,32 @@
 //! The environment of a network server: its namespaces, files and sockets. A machine outlives its programs.
 
 mod files;
+mod journal;
 mod network;
 mod page_cache;
 mod root;
 mod sockets;
+mod tree;
 
 use std::cell::{RefCell, RefMut};
+use std::collections::BTreeMap;
 use std::ffi::CString;
 use std::fs::{self, File};
 use std::io;
 use std::os::fd::AsRawFd;
-use std::os::unix::fs::MetadataExt;
+use std::os::unix::fs::{FileExt, MetadataExt};
+use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::rc::Rc;
 
 use rand_chacha::ChaCha8Rng;
-use rand_chacha::rand_core::SeedableRng;
+use rand_chacha::rand_core::{Rng, SeedableRng};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 use super::Supervisor;
 use super::sys::{self, namespaces, path_of};
 use super::system_calls::Rejections;
-use crate::{Flow, FlowEvent, LostWrites, MachineOptions, Options};
+use crate::{ASSERTIONS, Flow, FlowEvent, Loss, MachineOptions, Options};
 use network::Network;
 use page_cache::PageCache;
 
@@ -36,10 +40,21 @@ struct State {
     root: File,
     /// The device number of the machine's own files.
     device: u64,
+    /// The inode of [`ASSERTIONS`].
+    assertions: u64,
     mounts: Vec<[CString; 2]>,
     network: RefCell<Network>,
     cache: RefCell<PageCache>,
     rejections: Rejections,
+}
+
+/// The files of a machine that no longer runs. Any thread can copy them.
+#[derive(Debug)]
+pub struct Image {
+    root: File,
+    /// The namespaces keep the file system mounted.
+    _namespaces: Vec<File>,
+    modified: BTreeMap<u64, u64>,
 }
 
 impl Machine {
@@ -70,6 +85,7 @@ impl Machine {
             namespaces,
             device: root.metadata()?.dev(),
             mounts: root::populate(&path_of(&root), options)?,
+            assertions: tree::Entry::find(&root, Path::new(ASSERTIONS))?.metadata()?.ino(),
             root,
             network: RefCell::new(Network::new(
                 address,
@@ -118,21 +134,74 @@ impl Machine {
         self.network().outgoing.pop_front()
     }
 
-    /// Makes all writes durable, and discards all other traces of the programs so far.
-    pub fn finish_setup(&self) {
-        self.network().reset();
-        self.network().has_served = false;
-        self.0.rejections.take();
-        self.cache().sync_all();
-    }
-
-    /// Returns whether a file was mapped for writing. A power loss does not affect such a file.
+    /// Keeps only the files.
+    ///
+    /// # Panics
+    /// Panics if a program is running, or if this handle has a clone.
     #[must_use]
-    pub fn has_mapped_files(&self) -> bool {
-        !self.cache().mapped.is_empty()
+    pub fn into_image(self) -> Image {
+        let State { root, namespaces, cache, .. } =
+            Rc::into_inner(self.0).expect("the machine should have no other handle");
+        Image { root, _namespaces: namespaces, modified: cache.into_inner().modified }
     }
 
-    /// Discards all sockets and a random part of the unsynced writes. No program may be running.
+    /// Copies the files of an image to a new machine. The copies are durable.
+    ///
+    /// # Errors
+    /// Fails if a file cannot be read.
+    pub fn restore(&self, image: &Image) -> io::Result<()> {
+        let inodes = tree::copy_tree(&image.root, &self.0.root)?;
+        self.cache()
+            .modified
+            .extend(inodes.iter().filter_map(|(old, new)| Some((*new, *image.modified.get(old)?))));
+        Ok(())
+    }
+
+    /// Returns whether a file that is mapped for writing is too large to lose stores in a power loss.
+    #[must_use]
+    pub fn has_untracked_mappings(&self) -> bool {
+        self.cache().has_untracked_mappings()
+    }
+
+    /// Returns the losses of the files that a program has read for the first time since they occurred. Each is returned once.
+    #[must_use]
+    pub fn take_read_losses(&self) -> Vec<Loss> {
+        std::mem::take(&mut self.cache().read_losses)
+    }
+
+    /// Flips a bit in a random file at or below `path`, or truncates that file. Returns the file and the offset, unless all files are empty.
+    ///
+    /// The offset is that of a byte other than zero, because many files are mostly preallocated.
+    ///
+    /// # Errors
+    /// Fails if the path does not exist.
+    pub fn corrupt(
+        &self,
+        path: &Path,
+        truncates: bool,
+        seed: u64,
+    ) -> io::Result<Option<(PathBuf, u64)>> {
+        let (mut rng, path) = (ChaCha8Rng::seed_from_u64(seed), Path::new("/data").join(path));
+        let mut below = |count: usize| rng.next_u64() as usize % count.max(1);
+        let directory = tree::Entry::find(&self.0.root, &path)?.directory;
+        let mut files =
+            tree::list(&path_of(&directory), Path::new(path.file_name().unwrap_or_default()))?;
+        files.retain(|it| it.1.is_file() && it.1.len() > 0);
+        let Some((name, metadata)) = files.get(below(files.len())) else { return Ok(None) };
+        let (source, mut cache) = (path_of(&directory).join(name), self.cache());
+        let (bytes, file) = (fs::read(&source)?, page_cache::reopen(&File::open(&source)?)?);
+        let mut offsets = (0..bytes.len()).filter(|it| bytes[*it] != 0);
+        let position = below(offsets.clone().count());
+        let offset = offsets.nth(position).unwrap_or(0);
+        match truncates {
+            true => file.set_len(offset as u64)?,
+            false => file.write_all_at(&[bytes[offset] ^ 1 << below(8)], offset as u64)?,
+        }
+        cache.sync(metadata.ino(), u64::MAX);
+        Ok(Some((path.with_file_name(name), offset as u64)))
+    }
+
+    /// Discards all sockets and a random part of the unsynced changes. No program may be running.
     ///
     /// # Errors
     /// Fails if a file cannot be changed.
@@ -140,14 +209,16 @@ impl Machine {
         clippy::disallowed_methods,
         reason = "these directories belong to the machine's private file system"
     )]
-    pub fn lose_power(&self, seed: u64) -> io::Result<Vec<LostWrites>> {
+    pub fn lose_power(&self, seed: u64) -> io::Result<Vec<Loss>> {
         self.network().reset();
-        for directory in root::VOLATILE.map(|it| path_of(&self.0.root).join(it)) {
+        for entry in root::VOLATILE
+            .iter()
+            .flat_map(|it| tree::Entry::find(&self.0.root, &Path::new("/").join(it)))
+        {
             // The files in a read-only subdirectory remain.
-            let _ = fs::remove_dir_all(&directory);
-            fs::create_dir_all(&directory)?;
+            let _ = fs::remove_dir_all(&entry.path).and_then(|()| fs::create_dir(&entry.path));
         }
-        self.cache().lose_power(&mut ChaCha8Rng::seed_from_u64(seed))
+        self.cache().lose_power(&self.0.root, &mut ChaCha8Rng::seed_from_u64(seed))
     }
 
     pub(super) fn rejections(&self) -> Rejections {

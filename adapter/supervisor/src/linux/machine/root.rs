@@ -9,8 +9,8 @@ use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
-use crate::MachineOptions;
 use crate::linux::sys::namespaces::USER_ID;
+use crate::{ASSERTIONS, MachineOptions};
 
 /// The top-level directories that are not the host's.
 const PRIVATE: [&str; 9] =
@@ -38,9 +38,10 @@ pub const PROC_FILES: [(&str, &str); 10] = [
 /// Creates the files below `root`. Returns the source and the target of each mount. Relative paths start at `root`.
 pub fn populate(root: &Path, options: &MachineOptions) -> io::Result<Vec<[CString; 2]>> {
     let cpus = "sys/devices/system/cpu";
-    for directory in PRIVATE.iter().chain(&VOLATILE).chain([&cpus]) {
+    for directory in PRIVATE.iter().chain(&VOLATILE).chain(&[cpus, "dev/antithesis"]) {
         fs::create_dir_all(root.join(directory))?;
     }
+    fs::write(root.join(&ASSERTIONS[1..]), "")?;
     for name in ["online", "possible", "present"] {
         fs::write(root.join(cpus).join(name), "0\n")?;
     }

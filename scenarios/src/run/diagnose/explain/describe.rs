@@ -70,6 +70,7 @@ pub(super) fn fault(scenario: &Scenario, event: &TraceEvent) -> String {
         (kind.map(FaultWording::of), kind.map_or_else(String::new, FaultKind::display_name));
     let is_partition = kind.is_some_and(|it| it.traits().is_partition);
     let text = match (event.kind, kind) {
+        (_, Some(FaultKind::CorruptFile { .. })) => "a file is corrupted",
         (Kind::Fault(_), Some(FaultKind::Kill { .. })) => "its processes are killed",
         (_, Some(FaultKind::Kill { .. })) => "its command is restarted",
         (Kind::Crash(_), _) if !Policy::of(scenario).shows_messages => "loses power",

@@ -319,7 +319,8 @@ impl<'a> Steps<'a> {
                 // The log of a black box is too long, apart from the lines that describe a fault.
                 Kind::Log(_)
                     if shows_messages
-                        || step.input.is_some_and(|it| it.kind.fields().fault.is_some()) =>
+                        || step.input.is_some_and(|it| it.kind.fields().fault.is_some())
+ || step.events.iter().any(|it| matches!(it.kind, Kind::Mark(name) if trace.string(name) == marks::DAMAGED_FILE_READ)) =>
                 {
                     "logs"
                 }

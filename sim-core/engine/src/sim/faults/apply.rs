@@ -187,6 +187,12 @@ impl AnyEngine<'_> {
                 self.record_fault_effect(number, self.event_log.last_event());
                 self.advance_tick(node);
             }
+            Action::CorruptFile(node, corruption) => {
+                self.processes.fault_state(node).corruptions.push(corruption);
+                self.record_fault_start(node, NodeFlags::KILLED, number, cause);
+                self.record_fault_effect(number, self.event_log.last_event());
+                self.advance_tick(node);
+            }
             Action::BrownOut { node, permille } => {
                 self.processes.fault_state(node).brownouts.add(permille, number);
                 self.record_fault_start(node, NodeFlags::BROWNOUT, number, cause);
@@ -364,6 +370,7 @@ impl AnyEngine<'_> {
             Action::ClockSkew { .. }
             | Action::ClockStep { .. }
             | Action::Leave(_)
+            | Action::CorruptFile(..)
             | Action::Join(_) => (),
             Action::Targeted { .. } => unreachable!("the target should already be resolved"),
         }

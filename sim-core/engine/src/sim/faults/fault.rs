@@ -106,6 +106,8 @@ pub enum Action {
     },
     /// Stops the node's application. See [`Kills`](kernel::env::Kills).
     Kill(NodeId),
+    /// Damages a file of the node. The protocol implements this.
+    CorruptFile(NodeId, kernel::env::FileCorruption),
     /// Adds a processing time to every event, during which the node is busy. If several such faults overlap, the latest
     /// one applies.
     Slow {
@@ -234,6 +236,7 @@ impl Action {
             | Action::Join(node)
             | Action::Pause { node, .. }
             | Action::Kill(node)
+            | Action::CorruptFile(node, _)
             | Action::Slow { node, .. }
             | Action::BrownOut { node, .. }
             | Action::Omit { node, .. }
@@ -261,6 +264,7 @@ impl Action {
             | Action::Join(node)
             | Action::Pause { node, .. }
             | Action::Kill(node)
+            | Action::CorruptFile(node, _)
             | Action::Slow { node, .. }
             | Action::BrownOut { node, .. }
             | Action::Omit { node, .. }
@@ -281,6 +285,7 @@ impl Action {
     pub(crate) const fn traits(&self) -> ActionTraits {
         let (changes_node_status, can_wake_system) = match self {
             Action::Crash { .. } | Action::Kill(_) => (true, true),
+            Action::CorruptFile(..) => (false, true),
             Action::Leave(_) | Action::Join(_) => (true, false),
             Action::Partition { .. } => (false, true),
             Action::Pause { .. }

@@ -28,6 +28,7 @@ impl AnyEngine<'_> {
             forged_sender: state.forged_senders.last().map(|(sender, _)| *sender),
         };
         env.kills = state.kills;
+        env.corruptions.clone_from(&state.corruptions);
         env.reads = Default::default();
         env.slowdown_permille = state.brownouts.last().map(|(permille, _)| *permille);
         if let Some((latency, _)) = state.disk.latency.last() {
@@ -56,6 +57,7 @@ impl AnyEngine<'_> {
         let env = &mut self.step.env;
         let (reads, adversary) = (env.reads, std::mem::take(&mut env.adversary));
         (env.slowdown_permille, env.sync_latency, env.kills) = Default::default();
+        env.corruptions.clear();
         let state = self.processes.fault_state(node);
         state.adversary_choices = adversary.choice_count;
         let mut fired = Vec::new();

@@ -104,6 +104,7 @@ pub(crate) struct FaultState {
     /// Additional loss and delay on the channels from this node.
     pub(crate) degradations: ActiveFaults<Degradation>,
     pub(crate) kills: kernel::env::Kills,
+    pub(crate) corruptions: Vec<kernel::env::FileCorruption>,
     pub(crate) clock: NodeClock,
     pub(crate) disk: DiskFaults,
 }

@@ -1,0 +1,259 @@
+//! The directory operations that a power loss can undo.
+//!
+//! Operations persist in order, as in a journaling file system, so a power loss undoes a suffix of them. A sync of a file or a directory
+//! persists the operations that involve it, and all earlier ones. A sync of an unrelated file need not persist any: see `fsync(2)`, and
+//! btrfs in Pillai et al., *All File Systems Are Not Created Equal*, OSDI 2014, table 1. Persisting an operation early is always legal, so
+//! every operation that cannot be represented does that.
+
+#![expect(
+    clippy::disallowed_methods,
+    reason = "changes only the entries of a machine's own directories"
+)]
+
+use std::collections::{BTreeMap, VecDeque};
+use std::ffi::OsStr;
+use std::fs::{self, File, Permissions};
+use std::io;
+use std::os::unix::ffi::OsStrExt;
+use std::os::unix::fs::{MetadataExt, symlink};
+use std::path::{Path, PathBuf};
+
+use libc::*;
+use rustix::fs::{AtFlags, CWD, linkat};
+
+use super::root::VOLATILE;
+use super::tree::{Entry, copy_file, machine_path};
+use super::{Machine, path_of};
+use crate::linux::system_calls::Outcome;
+use crate::linux::thread::Thread;
+use crate::{Loss, LostChange};
+
+/// The number of operations that starts an early commit. Each can keep a file open.
+const OPERATIONS_MAX: usize = 256;
+
+/// The operations that have not persisted, oldest first.
+#[derive(Default)]
+pub struct Journal(VecDeque<Operation>);
+
+struct Operation {
+    /// The position among all writes and operations.
+    number: u64,
+    time: u64,
+    /// The directories and the file that it involves.
+    inodes: Vec<u64>,
+    loss: Loss,
+    /// The previous contents of the entry at the path of `loss`.
+    replaced: Option<Saved>,
+}
+
+enum Saved {
+    File(File),
+    Directory(Permissions),
+    Symlink(PathBuf),
+}
+
+/// A directory entry before a call changes it.
+pub struct Target {
+    /// The path on the machine, without symbolic links.
+    path: PathBuf,
+    entry: Entry,
+    pub inode: Option<u64>,
+}
+
+impl Target {
+    fn save(&self) -> io::Result<Option<Saved>> {
+        let (Ok(metadata), path) = (self.entry.metadata(), &self.entry.path) else {
+            return Ok(None);
+        };
+        Ok(match metadata.file_type() {
+            it if it.is_file() => Some(Saved::File(File::open(path)?)),
+            it if it.is_dir() => Some(Saved::Directory(metadata.permissions())),
+            it if it.is_symlink() => Some(Saved::Symlink(fs::read_link(path)?)),
+            _ => None,
+        })
+    }
+
+    fn is_volatile(&self) -> bool {
+        VOLATILE.iter().any(|it| self.path.starts_with(Path::new("/").join(it)))
+    }
+}
+
+impl Journal {
+    /// Persists the operations below the number `end` that involve an inode, and all earlier ones.
+    pub fn sync(&mut self, inode: u64, end: u64) {
+        let last = self.0.iter().rposition(|it| it.number < end && it.inodes.contains(&inode));
+        self.0.drain(..last.map_or(0, |it| it + 1));
+    }
+
+    pub fn commit(&mut self) {
+        self.0.clear();
+    }
+
+    /// Returns the time of the oldest operation.
+    pub fn dirty_since(&self) -> Option<u64> {
+        self.0.front().map(|it| it.time)
+    }
+
+    pub fn len(&self) -> u64 {
+        self.0.len() as u64
+    }
+
+    /// Undoes all but the first `kept` operations. Returns them, latest first, each with the inode that is now at its path.
+    /// A removed file returns as a copy, which is added to `copies` under the old inode.
+    pub fn undo(
+        &mut self,
+        root: &File,
+        kept: u64,
+        copies: &mut BTreeMap<u64, File>,
+    ) -> Vec<(Loss, Option<u64>)> {
+        // After an error, the earlier operations count as persisted.
+        std::mem::take(&mut self.0)
+            .into_iter()
+            .skip(kept as usize)
+            .rev()
+            .map_while(|it| it.undo(root, copies).ok())
+            .collect()
+    }
+}
+
+impl Operation {
+    fn undo(
+        self,
+        root: &File,
+        copies: &mut BTreeMap<u64, File>,
+    ) -> io::Result<(Loss, Option<u64>)> {
+        let entry = Entry::find(root, &self.loss.path)?;
+        match &self.loss.change {
+            LostChange::Rename(from) => fs::rename(&entry.path, &Entry::find(root, from)?.path)?,
+            // A directory can still contain sockets, whose creation is not recorded.
+            LostChange::Creation if entry.metadata()?.is_dir() => fs::remove_dir_all(&entry.path)?,
+            LostChange::Creation => fs::remove_file(&entry.path)?,
+            _ => (),
+        }
+        match self.replaced {
+            Some(Saved::File(file)) => {
+                let inode = file.metadata()?.ino();
+                let current = copies.get(&inode).unwrap_or(&file);
+                // Only a file that still has a name can get another one.
+                if linkat(CWD, path_of(current), CWD, &entry.path, AtFlags::SYMLINK_FOLLOW).is_err()
+                {
+                    copy_file(current, &entry.path)?;
+                    copies.insert(inode, File::open(&entry.path)?);
+                }
+            }
+            Some(Saved::Directory(permissions)) => fs::create_dir(&entry.path)
+                .and_then(|()| fs::set_permissions(&entry.path, permissions))?,
+            Some(Saved::Symlink(target)) => symlink(target, &entry.path)?,
+            None => (),
+        }
+        Ok((self.loss, entry.metadata().ok().map(|it| it.ino())))
+    }
+}
+
+impl Machine {
+    /// Handles the calls that create, remove or rename a directory entry, except for `open`.
+    pub(in crate::linux) fn directory_call(&self, thread: &Thread, now: u64) -> Option<Outcome> {
+        let ((number, [first, second, third, fourth, fifth, _]), cwd) =
+            (thread.call(), AT_FDCWD as u64);
+        let (change, source, target) = match number {
+            SYS_mkdir => (LostChange::Creation, None, [cwd, first]),
+            SYS_link | SYS_symlink => (LostChange::Creation, None, [cwd, second]),
+            SYS_mkdirat => (LostChange::Creation, None, [first, second]),
+            SYS_symlinkat => (LostChange::Creation, None, [second, third]),
+            SYS_linkat => (LostChange::Creation, None, [third, fourth]),
+            SYS_unlink | SYS_rmdir => (LostChange::Removal, None, [cwd, first]),
+            SYS_unlinkat => (LostChange::Removal, None, [first, second]),
+            SYS_rename => (LostChange::Removal, Some([cwd, first]), [cwd, second]),
+            SYS_renameat | SYS_renameat2 => {
+                (LostChange::Removal, Some([first, second]), [third, fourth])
+            }
+            _ => return None,
+        };
+        let (source, target) =
+            (source.map(|it| self.locate(thread, it)).transpose(), self.locate(thread, target));
+        let is_plain = number != SYS_renameat2 || fifth as c_uint & !RENAME_NOREPLACE == 0;
+        let before = source.and_then(|source| target.and_then(|it| Ok((source, it.save()?, it))));
+        if thread.execute() == 0 {
+            match before.ok().filter(|_| is_plain) {
+                Some((source, replaced, target)) => {
+                    self.record(change, source, target, replaced, now)
+                }
+                None => self.cache().journal.commit(),
+            }
+        }
+        Some(Outcome::Execute)
+    }
+
+    /// Finds the entry that a directory descriptor and the address of a path refer to.
+    pub(super) fn locate(
+        &self,
+        thread: &Thread,
+        [descriptor, address]: [u64; 2],
+    ) -> io::Result<Target> {
+        let bytes = thread.id.read(address, PATH_MAX as usize);
+        let path =
+            Path::new(OsStr::from_bytes(bytes.split(|it| *it == 0).next().unwrap_or_default()));
+        let (root, link) = (
+            &self.0.root,
+            if descriptor as c_int == AT_FDCWD {
+                "cwd".to_owned()
+            } else {
+                format!("fd/{}", descriptor as c_int)
+            },
+        );
+        let path = match path.is_absolute() {
+            true => path.to_owned(),
+            false => {
+                machine_path(root, &Path::new("/proc").join(thread.id.0.to_string()).join(link))?
+                    .join(path)
+            }
+        };
+        let entry = Entry::find(root, &path)?;
+        let path = machine_path(root, &path_of(&entry.directory))?
+            .join(path.file_name().unwrap_or_default());
+        Ok(Target { path, inode: entry.metadata().ok().map(|it| it.ino()), entry })
+    }
+
+    /// Records that `open` has created a file.
+    pub(super) fn record_creation(&self, target: Target, now: u64) {
+        self.record(LostChange::Creation, None, target, None, now);
+    }
+
+    /// Records a call that has succeeded. If there is a `source`, it is a rename.
+    fn record(
+        &self,
+        change: LostChange,
+        source: Option<Target>,
+        target: Target,
+        replaced: Option<Saved>,
+        time: u64,
+    ) {
+        let mut cache = self.cache();
+        match &source {
+            Some(source) if source.is_volatile() != target.is_volatile() => {
+                return cache.journal.commit();
+            }
+            // Renaming a file to one of its own names does nothing.
+            Some(source) if source.inode == target.inode => return,
+            _ if target.is_volatile() => return,
+            _ => (),
+        }
+        let directories = source.iter().chain([&target]).map(|it| it.entry.directory.metadata());
+        let inodes = directories
+            .chain([target.entry.metadata()])
+            .flatten()
+            .map(|it| it.ino())
+            .chain(target.inode)
+            .collect();
+        let loss = Loss {
+            path: target.path,
+            change: source.map_or(change, |it| LostChange::Rename(it.path)),
+        };
+        let number = cache.writes;
+        cache.writes += 1;
+        if cache.journal.0.len() == OPERATIONS_MAX {
+            cache.journal.0.pop_front();
+        }
+        cache.journal.0.push_back(Operation { number, time, inodes, loss, replaced });
+    }
+}
