@@ -132,7 +132,7 @@ impl Object {
         nodes: u32,
         callbacks: &mut dyn Callbacks,
     ) -> Result<&Step, Failure> {
-        // A user who watches expects every handler to run.
+        // With a terminal, every handler must run, because it can print or start the debugger.
         let may_be_cached =
             callbacks.terminal().is_none() && self.last.as_ref().is_none_or(|it| it.is_cached);
         let key = (self.last.as_ref().map_or(0, |it| it.id), event);

@@ -93,8 +93,13 @@ def _read(module: ModuleType) -> bytes:
         return file.read().replace(b"\r\n", b"\n")
 
 
+def _is_subclass(value: Any, *bases: type) -> bool:
+    # Before Python 3.11, an alias such as `list[int]` is an instance of `type`, but not a class.
+    return issubclass(type(value), type) and issubclass(value, bases)
+
+
 def _is_node_class(value: object) -> bool:
-    return isinstance(value, type) and issubclass(value, Node)
+    return _is_subclass(value, Node)
 
 
 def _find_node_class(module: ModuleType, path: str, name: str) -> type[Node]:
@@ -111,7 +116,7 @@ def _find_node_class(module: ModuleType, path: str, name: str) -> type[Node]:
 def _find_properties(module: ModuleType) -> dict[str, type[Property]]:
     found: dict[str, type[Property]] = {"termination": Termination}
     for name, value in vars(module).items():
-        is_property = isinstance(value, type) and issubclass(value, (Safety, Liveness))
+        is_property = _is_subclass(value, Safety, Liveness)
         if is_property and not name.startswith("_") and not value.__module__.startswith("stormglass."):
             found[re.sub(r"(?<=[a-z0-9])(?=[A-Z])|(?<=[A-Z])(?=[A-Z][a-z])", "_", name).lower()] = value
     return found

@@ -227,7 +227,7 @@ class SharedState:
             defaults = [*(value.__defaults__ or ()), *(value.__kwdefaults__ or {}).values()]
             children += [(f"a default argument of {name}", it) for it in defaults]
             for variable, cell in zip(value.__code__.co_freevars, value.__closure__ or ()):
-                if cell != CellType():
+                if cell != CellType() and not _is_internal(variable, None):
                     self._add(variable, cell, CellType(cell.cell_contents))
                     children.append((variable, cell.cell_contents))
         if slots(value.__class__):

@@ -126,7 +126,7 @@ class Property:
         return running().read_clock(1)
 
     def _ignores(self, request: Request) -> bool:
-        """Returns whether the response to a request says nothing about this property."""
+        """Returns whether this property does not check the response to a request."""
         return type(self).on_response is Property.on_response
 
     def _observe(self, event: str, node: int, *details: Any) -> None:

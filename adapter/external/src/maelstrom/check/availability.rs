@@ -1,4 +1,4 @@
-//! Whether the system serves its clients. A system that serves nobody has no anomalies either.
+//! The availability of the system to its clients. Safety checks cannot fail if no operation succeeds.
 
 use std::collections::BTreeMap;
 
