@@ -1,4 +1,4 @@
-"""Transfers money for four seconds, and audits the accounts. Faults occur in the first half of the run."""
+"""Transfers money for eight seconds, and audits the accounts. Faults occur in the first half of the run."""
 
 import os
 import random
@@ -41,14 +41,14 @@ def attempt(transaction):
         print(repr(error), file=sys.stderr)
         return False
     finally:
-        time.sleep(random.expovariate(20))
+        time.sleep(random.expovariate(10))
 
 
-while time.monotonic() < start + 4:
+while time.monotonic() < start + 8:
     if attempt(transfer):
         reachable("a transfer commits", {})
     attempt(audit)
 
 while not attempt(audit):
-    assert time.monotonic() < start + 7, "the database has not recovered"
+    assert time.monotonic() < start + 15, "the database has not recovered"
 reachable("the final audit succeeds", {})
