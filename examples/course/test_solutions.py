@@ -38,5 +38,5 @@ def test_wrong_solution_fails(tmp_path, node):
     (test,) = re.findall(r"^Fails: (\w+)", node.read_text(encoding="utf-8"), re.MULTILINE)
     result = grade(tmp_path, node, "--exitfirst", "-k", test)
     assert result.returncode == pytest.ExitCode.TESTS_FAILED, result.stdout
-    # The mistake itself must be the reason, and not an error or a missing verdict.
+    # The test must fail with a violation, not with an error or an inconclusive result.
     assert not re.search("nothing was run|PANICKED|no verdict|^E +INCONCLUSIVE", result.stdout, re.MULTILINE)

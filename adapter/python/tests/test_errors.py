@@ -1,4 +1,4 @@
-"""Each common mistake gets an error with the user's line, or with advice."""
+"""Tests the locations and the advice in the errors for common mistakes."""
 
 import pytest
 

@@ -283,7 +283,7 @@ fn assertions_of_the_antithesis_format_become_verdicts_and_marks() {
 }
 
 #[test]
-fn a_search_aims_at_the_startup_at_syncs_and_at_marks() {
+fn a_search_aims_at_syncs_and_at_marks() {
     if !has_namespaces() {
         return;
     }

@@ -60,7 +60,7 @@ impl Registry {
         self
     }
 
-    /// Adds a function that releases what a protocol keeps between runs, such as child processes.
+    /// Adds a function that releases the resources that a protocol shares between runs, such as child processes.
     #[must_use]
     pub fn with_cleanup(mut self, cleanup: fn()) -> Registry {
         self.cleanups.push(cleanup);

@@ -212,7 +212,7 @@ impl Host {
         }
     }
 
-    /// Returns the files that a `setup` command creates. It runs on a machine of its own, once per process.
+    /// Returns the files that a `setup` command creates. It runs on a separate machine, once per process.
     fn image(&mut self, script: &str, options: &MachineOptions, node: NodeId) -> Arc<Image> {
         let variables =
             self.settings.env.0.iter().map(|(name, value)| format!("{}={value}", name.as_str()));

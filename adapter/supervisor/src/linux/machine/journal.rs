@@ -233,7 +233,7 @@ impl Machine {
             Some(source) if source.is_volatile() != target.is_volatile() => {
                 return cache.journal.commit();
             }
-            // Renaming a file to one of its own names does nothing.
+            // A rename between two hard links to one file has no effect.
             Some(source) if source.inode == target.inode => return,
             _ if target.is_volatile() => return,
             _ => (),

@@ -193,7 +193,7 @@ impl PageCache {
         self.mapped.values_mut().for_each(|it| it.durable = it.read());
     }
 
-    /// Writes back what has been dirty for too long, and returns the time of the next writeback.
+    /// Writes back the changes that are older than `DIRTY_EXPIRY`, and returns the time of the next writeback.
     pub fn write_back(&mut self, now: u64) -> Option<u64> {
         let has_expired = |time: u64| time + DIRTY_EXPIRY <= now;
         self.dirty.retain(|_, it| !has_expired(it.log[0].time));
