@@ -55,6 +55,7 @@ class Program:
         }
         _step.declared = {noun: frozenset(found) for noun, found in names.items()}
         self.mentions_debugger = any(b"pdb" in source for source in sources)
+        self.may_pop_sets = any(re.search(rb"\.pop\b(?!\s*\(\s*[^\s)])|\bset\.pop\b", source) for source in sources)
         attributes = ((name, getattr(node, name)) for name in dir(node) if name not in _RESERVED_SETTINGS)
         return {
             "port": node._port,

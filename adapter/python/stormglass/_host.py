@@ -181,7 +181,8 @@ class Host:
         """Describes the state of an instance."""
         self.is_attended = False
         if query == "identity":
-            return _printable(_state.identity(instance, self.shared_state.constants))
+            constants, may_pop_sets = self.shared_state.constants, self.program.may_pop_sets
+            return _printable(_state.identity(instance, constants, may_pop_sets=may_pop_sets))
         if query == "fields":
             return _printable(_state.fields(instance))
         try:

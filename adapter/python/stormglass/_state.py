@@ -17,7 +17,7 @@ _BRACKETS: dict[type, str] = {list: "[", tuple: "(", set: "{", frozenset: "f{", 
 _SHOWN_DEPTH_MAX = 12
 
 
-def identity(root: Any, constants: dict[int, int]) -> str:
+def identity(root: Any, constants: dict[int, int], *, may_pop_sets: bool = False) -> str:
     """Returns a text that is equal only for objects that behave in the same way.
 
     It includes the iteration order of dictionaries and sets, and which mutable objects are shared. It starts with "?"
@@ -26,6 +26,7 @@ def identity(root: Any, constants: dict[int, int]) -> str:
     Args:
         root: A node or a property.
         constants: A number for the `id` of each module-level object. Code can compare these with `is`.
+        may_pop_sets: Whether the code may call `set.pop`, whose result depends on a cursor that cannot be read.
     """
     if isinstance(root, Node):
         context = root._context
@@ -46,6 +47,8 @@ def identity(root: Any, constants: dict[int, int]) -> str:
         elif kind in _BRACKETS:
             if kind not in (tuple, frozenset):
                 seen[id(value)] = (len(seen), value)
+            if kind is set and may_pop_sets:
+                prefix = "?"
             parts.append(f"{_BRACKETS[kind]}{len(value)}")
             stack.extend([part for entry in value.items() for part in entry] if kind is dict else value)
         elif isinstance(value, (type, ModuleType, Enum, Disk, _SeededRandom)):

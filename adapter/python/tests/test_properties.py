@@ -111,3 +111,28 @@ def test_verdict(project, arguments, code, text):
     project.write("node.py", NODE)
     project.scenario("")
     project.run(f"stormglass {arguments} s.ron", code, text)
+
+
+def test_exploration_does_not_merge_sets_whose_next_pop_differs(project):
+    project.write(
+        "node.py",
+        """
+        from stormglass import *
+
+        class Popper(Node):
+            def start(self):
+                self.items = {self.random.choice([1, 3])}
+                self.items.pop()
+                self.after(1, self.again)
+
+            def again(self):
+                self.items |= {2, 5}
+                self.output("popped", item=self.items.pop())
+
+        class PopsTwo(Safety):
+            def on_popped(self, node, item):
+                assert item == 2
+        """,
+    )
+    project.scenario('expect: ["always pops_two"]', 1)
+    project.run("stormglass explore s.ron", 1)
