@@ -92,4 +92,5 @@ else:
     pages[:] = b"a" * 4 * PAGE
     pages.flush()
     pages[:] = b"b" * 4 * PAGE
+    os.ftruncate(os.open("mapped", os.O_RDWR), 4 * PAGE)  # This keeps the size, and syncs nothing.
 time.sleep(99)

@@ -238,6 +238,7 @@ impl Supervisor {
                     .ok()
                     .map(|()| Outcome::Return(0));
             }
+            (SYS_ftruncate, _) if second == size => (),
             (SYS_ftruncate, _) if second > size => _ = cache.extend(file, inode, second),
             // These two can block, so the kernel executes them later.
             (SYS_splice | SYS_sendfile, _) => cache.persist(inode, u64::MAX),
