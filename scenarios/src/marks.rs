@@ -1,16 +1,10 @@
 //! Protocol-independent marks, emitted by links, routing, Byzantine nodes and file storage.
 
-use crate::format::MarkInfo;
+use crate::format::{MarkInfo, Scenario};
+use crate::run::Run;
 
 /// The mark of a restart at which writes that were not synced turn out to be lost or torn.
 pub(crate) const UNSYNCED_WRITES_LOST: &str = "unsynced_writes_lost";
-/// The mark of a step of a black box whose log describes a damaged file.
-pub(crate) const DAMAGED_FILE_READ: &str = "damaged_file_read";
-/// The mark of a sync that a black box starts.
-pub(crate) const SYNC: &str = "sync";
-
-use crate::format::Scenario;
-use crate::run::Run;
 
 /// Returns the marks that can occur with any protocol.
 pub fn common() -> impl Iterator<Item = &'static MarkInfo> + Clone {

@@ -1,8 +1,7 @@
 //! Splits a program's output into lines, and keeps the last ones for reports.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::VecDeque;
 use std::fmt;
-use std::sync::{Mutex, PoisonError};
 
 use kernel::text::is_printable;
 
@@ -97,14 +96,4 @@ impl fmt::Display for Output {
 pub fn quote(line: &str) -> String {
     let characters = line.chars().take(REPORTED_CHARS);
     characters.map(|it| if is_printable(it) { it } else { ' ' }).collect()
-}
-
-/// Returns a copy of a name that lives as long as the process. The number of distinct names is limited, and all further ones are empty.
-pub fn intern(name: &str) -> &'static str {
-    static NAMES: Mutex<BTreeSet<&str>> = Mutex::new(BTreeSet::new());
-    let mut names = NAMES.lock().unwrap_or_else(PoisonError::into_inner);
-    if !names.contains(name) && names.len() < 100_000 {
-        names.insert(name.to_owned().leak());
-    }
-    names.get(name).copied().unwrap_or_default()
 }

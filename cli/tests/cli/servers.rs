@@ -339,7 +339,7 @@ fn a_server_that_does_not_recover_violates_liveness() {
     project.expect(
         "run s.ron --without expect[0]",
         3,
-        &["no operation at client succeeded (client: 0 ok, 10 errors, 0 timeouts)"],
+        &["the last operation at client did not succeed (client: 0 ok, 10 errors, 0 timeouts)"],
     );
 }
 
@@ -411,4 +411,93 @@ fn an_operation_without_a_response_is_not_availability() {
             client: r#"read line; echo '{"type": "add_ok", "in_reply_to": 1}'; sleep 99"#), expect: ["eventually availability within 1s"],
             workload: [(clients: 1, from: "1s", until: "2s", node: 1, do: Broadcast)], stop: (at: "4s", when: Never))"##);
     project.expect("run s.ron", 3, &["has had no response since"]);
+}
+
+/// However rare the outage is, and whether the client gets errors or no response at all.
+#[test]
+fn a_search_with_only_safety_assertions_does_not_tolerate_an_outage() {
+    if !has_namespaces() {
+        return;
+    }
+    let fields = r#"workload: [(every: "200ms", from: "200ms", until: "2s", node: 1, do: Broadcast), (every: "1s", from: "3s", count: 2, node: 1, do: Read)],
+        expect: ["always no_creation"], stop: (at: "5s", when: Never)"#;
+    for (restart, code, text) in
+        [("sleep(99)", 3, "ended before the system had recovered"), ("sleep(0)", 0, "PASS")]
+    {
+        let project = project("store.py", ["sync", "client"], fields);
+        let program = repository_file("cli/tests/inputs/servers/store.py");
+        project.write(
+            "node.py",
+            &format!("import os, time\nif os.path.exists('log'): time.{restart}\n{program}"),
+        );
+        project.expect("check s.ron --chaos --seeds 8 --max-inconclusive 99", code, &[text]);
+    }
+}
+
+#[test]
+fn random_faults_reach_the_startup_and_the_clients_and_grow_with_the_window() {
+    if !has_namespaces() {
+        return;
+    }
+    // Only the first run of a search that fails is reported, so each client fails for one kind of fault.
+    let stamp = "$(date +%s%3N)";
+    let pause = format!(
+        "for i in $(seq 30); do a={stamp}; sleep 0.05; test $(({stamp} - a)) -lt 150 || exit 1; done"
+    );
+    self_driven("race.py", IDLE, &pause, "", "").expect(
+        "check s.ron --chaos pauses --fail-fast --seeds 60",
+        1,
+        &["Pause(node: \"client\""],
+    );
+
+    let window = |from, until| {
+        format!(
+            r#"workload: [(every: "1min", from: "{from}s", until: "{until}s", node: 1, do: Broadcast)], stop: (at: "99s", when: Never)"#
+        )
+    };
+    for (server, fields, code) in [
+        ("test ! -e busy || exit 1; touch busy; sleep 1; rm busy; sleep 999", window(2, 4), 1),
+        ("echo >> starts; test $(wc -l < starts) -lt 12 && sleep 999", window(2, 4), 0),
+        ("echo >> starts; test $(wc -l < starts) -lt 12 && sleep 999", window(2, 90), 1),
+    ] {
+        let project = Project::with_script("");
+        project.write(
+            "client",
+            r#"exec sed -u 's/.*"msg_id":\([0-9]*\).*/{"type": "add_ok", "in_reply_to": \1}/'"#,
+        );
+        project.write("s.ron", &format!(r#"(name: "s", nodes: 2, protocol: Servers(workload: GSet, servers: {{"db": (command: {server:?})}}, client: "sh /scenario/client"), {fields})"#));
+        project.expect("check s.ron --chaos restarts --fail-fast --seeds 100", code, &[]);
+    }
+}
+
+/// The limit counts CPU time, so neither a long virtual wait nor other work on the host uses it up.
+#[test]
+fn only_a_busy_program_exceeds_the_busy_timeout() {
+    if !has_namespaces() {
+        return;
+    }
+    let settings = r#"busy_timeout: "1s""#;
+    let spin = r#"command: "python3 -c 'sum(range(10 ** 12))'""#;
+    self_driven("race.py", spin, "true", settings, "").expect("run s.ron", 3, &["CPU time"]);
+
+    // A stopped process gets no CPU time, like one on an overloaded host.
+    let project = self_driven(
+        "race.py",
+        r#"command: "for i in $(seq 290); do sleep 0.01; done; sleep 99""#,
+        "true",
+        settings,
+        "",
+    );
+    let mut child = crate::common::stormglass()
+        .current_dir(project.path())
+        .args(["run", "s.ron"])
+        .stdout(std::process::Stdio::null())
+        .spawn()
+        .unwrap();
+    let script = format!(
+        "for i in 1 2; do sleep 0.1; kill -STOP {0}; sleep 1.2; kill -CONT {0}; done",
+        child.id()
+    );
+    Command::new("sh").args(["-c", &script]).status().unwrap();
+    assert!(child.wait().unwrap().success());
 }

@@ -1,8 +1,5 @@
 //! Labeled metrics, such as `success_ratio(api)`. The whole text, without whitespace, is the name of the metric.
 
-use std::collections::BTreeSet;
-use std::sync::{Mutex, PoisonError};
-
 use kernel::property::Metric;
 use kernel::protocol_spec::LabeledValues;
 use kernel::time::SimDuration;
@@ -53,19 +50,9 @@ pub(crate) fn labeled_metric(
     };
     let base = metric.name;
     Some(match labels.contains(&label) {
-        true => Ok(Metric { name: intern(name), ..metric }),
+        true => Ok(Metric { name: kernel::text::intern(&name).unwrap_or_default(), ..metric }),
         false => Err(UnknownLabel { base, label, labels }),
     })
-}
-
-/// Returns a static copy of `name`. Each distinct name is allocated once.
-fn intern(name: String) -> &'static str {
-    static NAMES: Mutex<BTreeSet<&str>> = Mutex::new(BTreeSet::new());
-    let mut names = NAMES.lock().unwrap_or_else(PoisonError::into_inner);
-    let known = names.get(name.as_str()).copied();
-    let name = known.unwrap_or_else(|| name.leak());
-    names.insert(name);
-    name
 }
 
 /// A label that its metric does not accept.

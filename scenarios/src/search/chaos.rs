@@ -14,7 +14,7 @@ use super::perturbation::Perturbation;
 use super::timed_faults::TimedFaults;
 use crate::format::LinkGuarantee;
 use crate::format::{
-    AssertionKind, ChaosSettings, FaultFamily, FaultTolerance, LinkSpec, Scenario,
+    AssertionKind, ChaosSettings, FaultFamily, FaultTolerance, LinkSpec, Scenario, TriggerSpec,
 };
 use crate::run::{CheckSelection, Replications, Run, RunOptions, evaluate_into, percentile};
 use crate::syntax::resolved::RonValue;
@@ -317,9 +317,10 @@ impl Chaos {
         self.writes > 0
     }
 
-    /// Removes the random crashes that made more nodes faulty than the protocol tolerates, because others had not recovered yet.
+    /// Removes the random crashes that made more nodes faulty than the protocol tolerates, because others had not recovered yet, and
+    /// the aimed faults of a black box that started too late.
     /// Returns whether `scenario` has changed, so that its `run` must be repeated.
-    pub(super) fn remove_excess_crashes(
+    pub(super) fn remove_excess_faults(
         &self,
         base: &Scenario,
         scenario: &mut Scenario,
@@ -331,7 +332,12 @@ impl Chaos {
             .iter()
             .map(|it| *it as usize)
             .filter(|it| *it >= first && !self.overrides_tolerance);
-        let excess = BTreeSet::from_iter(excess);
+        let listed = &run.faults[run.faults.len().saturating_sub(scenario.faults.len())..];
+        let late = (first..listed.len()).filter(|it| {
+            let is_aimed = matches!(scenario.faults[*it].trigger, Some(TriggerSpec::When(_)));
+            is_aimed && self.timed_faults.as_ref().is_some_and(|timed| timed.is_late(&listed[*it]))
+        });
+        let excess = BTreeSet::from_iter(excess.chain(late));
         excess.iter().rev().for_each(|it| drop(scenario.faults.remove(*it)));
         for (index, fault) in
             scenario.faults.iter_mut().enumerate().skip(first).filter(|_| !excess.is_empty())

@@ -31,6 +31,9 @@ pub struct SearchReport {
     /// The first run whose third-party code could not run to the end, and the reason. Such a search never passes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub first_hosting_error: Option<(u64, String)>,
+    /// The first run that left the protocol's implied property undecided, and the reason. Such a search never passes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub first_suspect: Option<(u64, String)>,
     /// Whether the search checks at least one assertion.
     pub has_assertions: bool,
     /// The goals that no run reached.
@@ -61,6 +64,9 @@ pub enum InconclusiveReason {
     /// The third-party code of this run could not run to the end.
     #[display("run {_0} ended with an error")]
     HostingError(u64),
+    /// This run left the protocol's implied property undecided.
+    #[display("run {_0} ended before the system had recovered")]
+    Suspect(u64),
     /// The search checks no assertion.
     #[display("no assertion was checked; add one with `--expect`")]
     NoAssertions,
@@ -122,6 +128,9 @@ impl SearchReport {
             if trial.has_hosting_error {
                 self.first_hosting_error.get_or_insert((run, reason.clone()));
             }
+            if trial.is_suspect {
+                self.first_suspect.get_or_insert((run, reason.clone()));
+            }
             self.first_inconclusive.get_or_insert((run, reason));
         }
         self.unreached_goals.retain(|it| !trial.reached_goals.contains(&it.assertion));
@@ -155,6 +164,8 @@ impl SearchReport {
             self.first_inconclusive = both.min().cloned();
             self.first_hosting_error =
                 self.first_hosting_error.iter().chain(&other.first_hosting_error).min().cloned();
+            self.first_suspect =
+                self.first_suspect.iter().chain(&other.first_suspect).min().cloned();
             self.unreached_goals.retain(|it| other.unreached_goals.contains(it));
             self.coverage.merge(&other.coverage);
             self.unfired_faults.retain(|it| other.unfired_faults.contains(it));
@@ -195,6 +206,8 @@ impl SearchReport {
             InconclusiveReason::NoRuns
         } else if let Some((run, _)) = self.first_hosting_error {
             InconclusiveReason::HostingError(run)
+        } else if let Some((run, _)) = self.first_suspect {
+            InconclusiveReason::Suspect(run)
         } else if !self.has_assertions {
             InconclusiveReason::NoAssertions
         } else if self.inconclusive_runs == self.runs {

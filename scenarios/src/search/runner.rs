@@ -64,6 +64,8 @@ pub struct Trial {
     pub inconclusive: Option<String>,
     /// Whether the reason is that third-party code could not run to the end, for example because it hangs.
     pub has_hosting_error: bool,
+    /// Whether the reason is that the protocol's implied property is undecided, for example because a cluster has not recovered.
+    pub is_suspect: bool,
     /// The goals that this run reached. See [`Search::goals`].
     pub reached_goals: Vec<String>,
     /// The fault families, message kinds and marks of the run.
@@ -171,7 +173,7 @@ impl Search<'_> {
         loop {
             let run = replications.run_with(options);
             if !self.chaos.is_some_and(|it| {
-                it.remove_excess_crashes(self.scenario, replications.scenario_mut(), &run)
+                it.remove_excess_faults(self.scenario, replications.scenario_mut(), &run)
             }) {
                 return run;
             }
@@ -206,6 +208,15 @@ impl Search<'_> {
                         && results.iter().any(|it| it.subject == name || it.text == name)
             });
         }
+        let implied = scenario.protocol.entry.info.implied_property;
+        if let Some(result) = results.iter().find(|it| {
+            Some(it.subject.as_str()) == implied
+                && !it.is_as_expected()
+                && !it.is_violation()
+                && !it.expects_violation
+        }) {
+            (trial.inconclusive, trial.is_suspect) = (Some(result.detail.clone()), true);
+        }
         if let Some(message) = run.hosting_error() {
             (trial.inconclusive, trial.has_hosting_error) = (Some(message.to_owned()), true);
         }
@@ -233,7 +244,7 @@ impl Search<'_> {
             return Some(scenario);
         };
         chaos.inject(search.scenario, &mut scenario);
-        if scenario.fault_assumptions().recovery_mark.is_some() {
+        if scenario.fault_assumptions().recovery_mark.is_some() || chaos.timed_faults.is_some() {
             let mut replications =
                 Replications::checking(self.loader.read(&scenario.tree())?, CheckSelection::NONE);
             search.run_within_fault_model(&mut replications, &RunOptions::default());
@@ -345,6 +356,7 @@ impl Trial {
         let unfired = base_faults.iter().filter(|fault| fault.is_vacuous());
         Trial {
             has_hosting_error: false,
+            is_suspect: false,
             seed,
             fingerprint: run.fingerprint,
             failures: Failure::from_run(run),

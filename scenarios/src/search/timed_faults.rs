@@ -15,8 +15,7 @@ use crate::format::{
     Drift, FaultDefinition, FaultFamily, FaultKind, NodeSet, Offset, RequestSchedule, Scenario,
     TriggerEvent, TriggerSpec,
 };
-use crate::marks::SYNC;
-use crate::run::Run;
+use crate::run::{FaultReport, Run};
 
 const MILLISECOND: u64 = 1_000_000;
 /// Maximum number of faults of one family in a short run. A longer run can have one in each `SLOT_MIN`.
@@ -33,6 +32,7 @@ pub(super) struct TimedFaults {
     clients: Vec<u32>,
     /// The marks that faults aim at, each with its count in a run without random faults.
     marks: Vec<(&'static str, u64)>,
+    sync_mark: Option<&'static str>,
 }
 
 impl TimedFaults {
@@ -46,12 +46,14 @@ impl TimedFaults {
         });
         let (clients, servers): (Vec<_>, Vec<_>) = (0..scenario.nodes)
             .partition(|it| scenario.protocol.roles.accepts_requests(NodeId(*it)));
+        let sync_mark = scenario.protocol.entry.info.sync_mark;
         let is_target = |name: &str| {
-            name == SYNC || scenario.protocol.entry.scenario_marks().any(|it| it == name)
+            Some(name) == sync_mark || scenario.protocol.entry.scenario_marks().any(|it| it == name)
         };
         TimedFaults {
             window: window.filter(|it| !it.is_empty()).unwrap_or(0..stop / 2),
             nodes: scenario.nodes,
+            sync_mark,
             servers: if servers.is_empty() { clients.clone() } else { servers },
             clients,
             marks: baseline
@@ -61,6 +63,11 @@ impl TimedFaults {
                 .map(|(name, it)| (*name, it.count))
                 .collect(),
         }
+    }
+
+    /// Returns whether a fault started after the window, because its mark came late. It would leave no time for recovery.
+    pub(super) fn is_late(&self, fault: &FaultReport) -> bool {
+        fault.first.is_some_and(|it| it.at.as_nanos() > self.window.end)
     }
 
     /// Generates a series of faults from each of one or two families.
@@ -109,7 +116,7 @@ impl TimedFaults {
             let duration = round_duration((longest - rng.below(longest / 2)).max(1));
             let start = self.window.start + index * slot / MILLISECOND * MILLISECOND + offset;
             // The node that last logged a line such as "became leader" is a better target than a random one.
-            let roles = Vec::from_iter(self.marks.iter().filter(|it| it.0 != SYNC));
+            let roles = Vec::from_iter(self.marks.iter().filter(|it| Some(it.0) != self.sync_mark));
             let mark = roles.get(rng.index(&roles)).filter(|_| rng.one_in(2)).map(|it| it.0);
             Some(
                 self.fault(family, mark, duration, rng)?

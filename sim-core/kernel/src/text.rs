@@ -11,9 +11,27 @@
 //! ```
 
 use core::fmt;
-use std::sync::Arc;
+use std::collections::BTreeSet;
+use std::sync::{Arc, PoisonError, RwLock};
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
+
+/// Returns a copy of `name` that lives as long as the process, for a mark, a metric or a message kind that is known only at run time.
+///
+/// Each distinct name is allocated once. Names can arrive from the network, so this returns `None` once they take 16 MiB.
+pub fn intern(name: &str) -> Option<&'static str> {
+    const BYTES_MAX: usize = 16 << 20;
+    const ENTRY_BYTES: usize = 64;
+    static NAMES: RwLock<(BTreeSet<&str>, usize)> = RwLock::new((BTreeSet::new(), 0));
+    let known = NAMES.read().unwrap_or_else(PoisonError::into_inner).0.get(name).copied();
+    known.or_else(|| {
+        let (names, bytes) = &mut *NAMES.write().unwrap_or_else(PoisonError::into_inner);
+        *bytes = Some(*bytes + ENTRY_BYTES + name.len()).filter(|it| *it <= BYTES_MAX)?;
+        let name: &str = name.to_owned().leak();
+        names.insert(name);
+        Some(name)
+    })
+}
 
 /// A short, immutable, reference-counted string. A multicast to a million nodes stores it only once.
 #[derive(Clone, Eq, PartialOrd, Ord, Hash)]

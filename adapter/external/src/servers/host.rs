@@ -13,6 +13,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use base::link::Retransmit;
 use kernel::prelude::*;
 use kernel::protocol_spec::HostingError;
+use kernel::text::intern;
 
 use serde_json::Value;
 use supervisor::{
@@ -23,7 +24,7 @@ use super::layer::{Fx, Layer, Timer};
 use super::transport::Transport;
 use super::{SHELL, ServerGroup, ServersSettings, address_of, antithesis};
 use crate::maelstrom::{Assertion, AssertionKind, AssertionStatus, Indication, Operation, Session};
-use crate::output::{ASSERTIONS, OUTPUT_MAX, Output, STDERR, STDOUT, intern, quote};
+use crate::output::{ASSERTIONS, OUTPUT_MAX, Output, STDERR, STDOUT, quote};
 use crate::process::{Process, require};
 
 /// Maximum time until a program starts, in nanoseconds. It keeps the timers of different nodes from firing in lockstep.
@@ -443,7 +444,7 @@ impl Host {
             .0
             .iter()
             .filter(|(_, pattern)| text.as_ref().is_some_and(|it| it.contains(pattern)));
-        self.marks.extend(matching.map(|(name, _)| intern(name.as_str())));
+        self.marks.extend(matching.filter_map(|(name, _)| intern(name.as_str())));
     }
 
     fn take_lines(&mut self, stream: usize, step: &mut Step) -> Vec<String> {

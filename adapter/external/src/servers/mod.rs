@@ -17,10 +17,10 @@ use kernel::port_spec::PropertySpec;
 use kernel::prelude::*;
 use kernel::protocol_spec::{Declarations, ExternalProgram, FaultModel, Permit};
 use kernel::settings::{MarkInfo, Named, Settings as _};
+use kernel::text::intern;
 use macros::Settings;
 
 use crate::maelstrom::{MaelstromPort, Request, Workload, assertions};
-use crate::output::intern;
 
 const SHELL: &str = "/bin/sh";
 /// The name of the group of client nodes.
@@ -165,6 +165,8 @@ impl ProtocolSpec for ServersSettings {
         has_own_transport: true,
         fault_free_only: &["total_availability"],
         limit_marks: &["mapped_file_kept"],
+        sync_mark: Some("sync"),
+        damage_mark: Some("damaged_file_read"),
         template: Template {
             parameters: r#"workload: GSet, servers: {"db": (command: "/scenario/server")}, client: "/scenario/client""#,
             ..Template::LONG_DEADLINE
@@ -192,8 +194,8 @@ impl ProtocolSpec for ServersSettings {
 
     fn declarations(&self) -> Option<Declarations> {
         let own = self.marks.0.iter().map(|(name, text)| MarkInfo {
-            name: intern(name.as_str()),
-            description: intern(&format!("a node logged \"{text}\"")),
+            name: intern(name.as_str()).unwrap_or_default(),
+            description: intern(&format!("a node logged \"{text}\"")).unwrap_or_default(),
         });
         (!self.marks.0.is_empty()).then(|| Declarations {
             links: "FairLoss",

@@ -51,6 +51,7 @@ impl ScenarioCheck<'_> {
         if let Some((run, reason)) = stats
             .first_hosting_error
             .as_ref()
+            .or(stats.first_suspect.as_ref())
             .or(stats.first_inconclusive.as_ref())
             .filter(|_| stats.failed_runs == 0)
         {

@@ -24,7 +24,7 @@ pub struct ProtocolInfo {
     /// Pairs of a fault that a scenario must not inject and the suggested alternative. The default lists `Kill`, which a
     /// protocol has to [implement](crate::env::Kills).
     pub unsupported_faults: &'static [(&'static str, &'static str)],
-    /// A safety property that every scenario checks, even if it does not assert it.
+    /// A safety property that every scenario checks, even if it does not assert it. A search passes only if every run decides it.
     pub implied_property: Option<&'static str>,
     /// Whether only the operations and the logs of the nodes are meaningful, and not their messages, timers or writes. A
     /// search then injects faults at random times and shrinks only those faults, and an explanation shows no messages.
@@ -49,6 +49,10 @@ pub struct ProtocolInfo {
     pub warning_marks: &'static [&'static str],
     /// The names of the marks at which the model differs from real systems. The report of a run describes those that occurred.
     pub limit_marks: &'static [&'static str],
+    /// The mark that a black box emits when it starts a sync. A search aims faults at it.
+    pub sync_mark: Option<&'static str>,
+    /// The mark of a step of a black box whose log describes a damaged file. An explanation shows that log.
+    pub damage_mark: Option<&'static str>,
     /// Pairs of a warning mark and the setting that controls it. If the mark occurs in a minimized scenario, the scenario
     /// shows the setting even if it has its default value.
     pub warning_settings: &'static [(&'static str, &'static str)],
@@ -87,6 +91,8 @@ impl ProtocolInfo {
             not_guaranteed: &[],
             warning_marks: &[],
             limit_marks: &[],
+            sync_mark: None,
+            damage_mark: None,
             warning_settings: &[],
             gauges: &[],
             template: Template::DEFAULT,

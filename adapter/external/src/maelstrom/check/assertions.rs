@@ -10,11 +10,11 @@ use kernel::property::{
     Violation,
 };
 use kernel::summary::{node_list, pluralize};
+use kernel::text::intern;
 
-use super::availability::require_service;
+use super::availability::{describe_clients, find_unrecovered};
 use super::history::History;
 use crate::maelstrom::{AssertionKind, AssertionStatus, Indication, MaelstromPort};
-use crate::output::intern;
 
 pub const NAME: &str = "program_assertions";
 /// Maximum number of unmet assertions that a result lists.
@@ -64,7 +64,7 @@ impl Property<MaelstromPort> for Checker {
                     kind => format!("{} violated `{kind}` \"{name}\"{details}", node.named()),
                 };
                 return Err(Violation::new(moment, &[node], Description::about(name, message))
-                    .with_kind(intern(name)));
+                    .with_kind(intern(name).unwrap_or_default()));
             }
         };
         Ok(())
@@ -82,13 +82,20 @@ impl Property<MaelstromPort> for Checker {
         };
         let unfinished =
             Vec::from_iter(self.unfinished.intersection(&self.history.live_nodes).copied());
-        let result = match self.held.len() as u64 {
+        if let Some(node) = find_unrecovered(&self.history, end) {
+            let counts =
+                describe_clients(&self.history).map(|it| format!(" ({it})")).unwrap_or_default();
+            return CheckResult::Pending(format!(
+                "the last operation at {} did not succeed{counts}; `eventually availability within ..` decides this if later operations follow",
+                node.named()
+            ));
+        }
+        match self.held.len() as u64 {
             _ if !unfinished.is_empty() => {
                 CheckResult::Pending(format!("{} did not finish{unmet}", node_list(&unfinished)))
             }
             0 => CheckResult::Held(format!("no client failed{unmet}")),
             count => CheckResult::Held(format!("{} held{unmet}", pluralize(count, "assertion"))),
-        };
-        require_service(&self.history, end, result)
+        }
     }
 }

@@ -73,6 +73,24 @@ pub fn require_service(history: &History, end: &RunEnd, result: CheckResult) -> 
     }
 }
 
+/// Finds a client that ends the run without service, although no fault is in effect. Unlike [`find_outage`], this needs no deadline, and
+/// therefore proves no violation.
+pub fn find_unrecovered(history: &History, end: &RunEnd) -> Option<NodeId> {
+    let (clients, stable) = (by_client(history), end.disruptions.stable_since(end.at));
+    let is_unrecovered = |node: &NodeId| {
+        let last = clients.get(node).and_then(|calls| calls.last());
+        let is_waiting =
+            || history.calls.iter().any(|it| it.node == *node && it.completion.is_none());
+        match last {
+            Some(call) if is_served(call) => call.end().at < stable && is_waiting(),
+            Some(call) => call.end().at >= stable || is_waiting(),
+            None => is_waiting(),
+        }
+    };
+    let are_all_up = history.live_nodes.len() == history.nodes as usize;
+    history.live_nodes.iter().copied().filter(|_| are_all_up).find(is_unrecovered)
+}
+
 /// Finds a client whose operations keep failing for longer than the deadline.
 ///
 /// The first operation after a restart can fail because of a stale connection, so two must fail in a row after the deadline. A node that

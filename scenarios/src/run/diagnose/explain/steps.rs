@@ -297,6 +297,8 @@ impl<'a> Steps<'a> {
     pub(super) fn effects(&self, position: usize, has_fates: bool) -> Vec<Effect<'a>> {
         let (step, trace) = (&self.all[position], self.trace);
         let shows_messages = Policy::of(self.scenario).shows_messages;
+        let damage_mark = self.scenario.protocol.entry.info.damage_mark;
+        let is_damage = |event: &&TraceEvent| matches!(event.kind, Kind::Mark(name) if Some(trace.string(name)) == damage_mark);
         let mut copies = self.protocol_sends(position);
         let mut effects: Vec<Effect<'a>> = Vec::new();
         let send = |effects: &mut Vec<Effect<'a>>, text, to, fate| {
@@ -320,7 +322,7 @@ impl<'a> Steps<'a> {
                 Kind::Log(_)
                     if shows_messages
                         || step.input.is_some_and(|it| it.kind.fields().fault.is_some())
- || step.events.iter().any(|it| matches!(it.kind, Kind::Mark(name) if trace.string(name) == marks::DAMAGED_FILE_READ)) =>
+                        || step.events.iter().any(is_damage) =>
                 {
                     "logs"
                 }
