@@ -62,7 +62,12 @@ struct Cli {
     command: Command,
     /// When to use colors: auto (on a terminal, unless `NO_COLOR` is set), always, never
     #[arg(long, global = true, value_name = "WHEN", default_value = "auto")]
-    #[arg(hide_possible_values = true, hide_default_value = true, display_order = 900)]
+    #[arg(
+        hide_possible_values = true,
+        hide_default_value = true,
+        hide_short_help = true,
+        display_order = 900
+    )]
     color: ColorChoice,
     /// Suppress notes and progress on standard error
     #[arg(short, long, global = true, display_order = 901)]
@@ -107,8 +112,17 @@ fn command() -> clap::Command {
     let template = format!(
         "{{about}}\n\n{{usage-heading}} {{usage}}\n\n{groups}{heading}Options:{heading:#}\n{{options}}{{after-help}}"
     );
-    command.help_template(template)
+    let shorten = |argument: clap::Arg| {
+        let is_common =
+            argument.is_positional() || COMMON_RUN_OPTIONS.contains(&argument.get_id().as_str());
+        argument.hide_short_help(!is_common)
+    };
+    command.help_template(template).mut_subcommand("run", |run| run.mut_args(shorten))
 }
+
+/// The options that `run -h` shows. `run --help` shows all.
+const COMMON_RUN_OPTIONS: [&str; 8] =
+    ["params", "set", "seed", "variant", "all_variants", "measure", "snapshot", "json"];
 
 /// Subcommand names that users may try by mistake, each with a hint about the correct command.
 const COMMAND_HINTS: &[(&str, &str)] = &[
@@ -149,6 +163,8 @@ const COMMAND_HINTS: &[(&str, &str)] = &[
         "serve",
         "`stormglass udp run FILE` runs a scenario over real sockets, and `stormglass udp node` runs one node",
     ),
+    ("playground", "`stormglass view --live` serves the playground"),
+    ("fmt", "scenario files have no formatter; `stormglass validate FILE` checks one"),
     ("deploy", "`stormglass udp node`"),
     ("lint", "`stormglass validate FILE`"),
     ("init", "`stormglass new scenario NAME`, or `stormglass new protocol NAME`"),
@@ -164,7 +180,15 @@ const FLAG_HINTS: &[(&str, &str, &str)] = &[
     ),
     ("run", "--udp", "`stormglass udp run FILE` runs a scenario over UDP"),
     ("run", "--format", "`--json` prints the result as JSON"),
-    ("run", "--verbose", "`stormglass trace latest` prints every event of the last run"),
+    ("run", "--verbose", "`stormglass trace FILE` runs a scenario and prints every event"),
+    ("run", "-v", "`stormglass trace FILE` runs a scenario and prints every event"),
+    ("run", "--until", "`--set stop.at=5s` sets the end of the run"),
+    ("run", "--watch", "`stormglass view --live FILE` reruns a scenario whenever its file changes"),
+    (
+        "sweep",
+        "--n",
+        "`-s nodes=4,8,16` varies the number of nodes, and `-s NAME=..` varies a parameter",
+    ),
     ("check", "--iterations", "`--seeds N` sets the number of runs"),
     ("run", "--chaos", "`stormglass check FILE --chaos` searches with random faults"),
     ("check", "--runs", "`--seeds N` sets the number of runs"),
@@ -227,6 +251,11 @@ fn exit_with_error(mut error: clap::Error, registry: &Registry) -> ! {
     }
     if let Some((_, hint)) = COMMAND_HINTS.iter().find(|(name, _)| *name == command) {
         exit_with_message(&format!("unknown command `{command}`: {hint}"));
+    }
+    if crate::files::is_scenario(registry, command) {
+        exit_with_message(&format!(
+            "unknown command `{command}`: `stormglass run {command}` runs this scenario"
+        ));
     }
     if Cli::try_parse_from(["stormglass", "list", command]).is_ok() {
         exit_with_message(&format!("unknown command `{command}`: use `stormglass list {command}`"));
@@ -330,7 +359,7 @@ See also:
     /// Merge the shards of a sweep or a search
     #[command(arg_required_else_help = true)]
     Merge(MergeArgs),
-    /// Plot a saved sweep, or the metrics of a run
+    /// Plot the message complexity of a scenario, a saved sweep, or the metrics of a run
     #[command(arg_required_else_help = true)]
     Plot(PlotArgs),
     /// Validate scenario files without running them
@@ -348,7 +377,7 @@ See also:
     #[command(arg_required_else_help = true)]
     #[command(name = "check-history")]
     CheckHistory(CheckHistoryArgs),
-    /// Write the trace viewer of a run or the charts of sweeps as HTML, or serve the playground
+    /// Show a scenario, a run or a sweep in a browser, or serve the playground
     View(ViewArgs),
     /// Find the first event at which two runs diverge
     #[command(arg_required_else_help = true)]
@@ -356,7 +385,7 @@ See also:
     /// Export a run as a bundle, image, diagram, timeline, packet capture or table
     #[command(arg_required_else_help = true)]
     Export(ExportArgs),
-    /// Print the trace of a run
+    /// Print the trace of a scenario or a saved run
     Trace(TraceArgs),
     /// Run the same protocols over real UDP sockets
     #[command(subcommand, arg_required_else_help = true)]
@@ -377,11 +406,12 @@ See also:
 /// Parses the arguments of the process, runs the command and exits.
 pub fn parse_and_run(registry: &Registry) -> ! {
     let cli = command().try_get_matches().and_then(|it| Cli::from_arg_matches(&it));
-    let cli = cli.unwrap_or_else(|error| exit_with_error(error, registry));
+    let mut cli = cli.unwrap_or_else(|error| exit_with_error(error, registry));
     let out = Console::new(cli.color, cli.quiet);
     let received = if cli.allow_programs { Trust::NamedByUser } else { Trust::Received };
     let code = panics::catch_internal_errors(out, || {
-        let result = run_command(out, registry, received, &cli.command);
+        let result = run_named_scenarios(out, registry, received, &mut cli.command)
+            .and_then(|()| run_command(out, registry, received, &cli.command));
         let written = write_missing_documents(out, &cli.command, result.as_ref().err());
         result.and_then(|exit| written.map(|()| exit)).unwrap_or_else(|error| out.report(error))
     });
@@ -434,6 +464,39 @@ fn stored_runs(command: &Command) -> Vec<(&Path, &str)> {
         _ => return Vec::new(),
     };
     runs.into_iter().map(|run| (root, run)).collect()
+}
+
+/// Runs the scenarios that a command names in place of results, and replaces each name with the directory of its results.
+fn run_named_scenarios(
+    out: Console,
+    registry: &Registry,
+    received: Trust,
+    command: &mut Command,
+) -> Result<(), Error> {
+    let (root, names, metrics): (_, Vec<&mut String>, _) = match command {
+        Command::Trace(args) => (&args.runs_dir, vec![&mut args.run], None),
+        Command::Diff(args) => (&args.runs_dir, vec![&mut args.first, &mut args.second], None),
+        Command::Export(args) => (&args.runs, vec![&mut args.run], None),
+        Command::View(args) if args.live.is_none() => {
+            (&args.runs, args.run.iter_mut().collect(), None)
+        }
+        Command::Plot(args) => {
+            let metrics = args.plots_sweeps().then_some(&args.chart.y);
+            (&args.runs, args.results.iter_mut().collect(), metrics)
+        }
+        _ => return Ok(()),
+    };
+    for name in names.into_iter().filter(|name| crate::files::is_scenario(registry, name)) {
+        let file = Path::new(name);
+        let dir = match metrics {
+            Some(metrics) => {
+                commands::sweep::sweep_for_chart(out, registry, received, root, file, metrics)?
+            }
+            None => commands::run::run_for_inspection(out, registry, received, root, file)?,
+        };
+        *name = dir.display().to_string();
+    }
+    Ok(())
 }
 
 /// Runs a command. `received` is the trust in saved runs, sweeps, recordings and bundles.

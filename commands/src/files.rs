@@ -70,6 +70,14 @@ pub fn find_in_library<'a>(registry: &'a Registry, path: &Path) -> Option<&'a Li
     registry.library().iter().find(|file| file.matches_name(name))
 }
 
+/// Returns whether an argument names a scenario file or a built-in scenario, and not saved results.
+pub fn is_scenario(registry: &Registry, name: &str) -> bool {
+    let path = Path::new(name);
+    !path.is_dir()
+        && (path.extension().is_some_and(|it| it == "ron")
+            || !path.exists() && find_in_library(registry, path).is_some())
+}
+
 /// Returns the message for paths that contain no scenario.
 pub fn no_scenarios_message(paths: &[PathBuf]) -> String {
     if let [dir] = paths

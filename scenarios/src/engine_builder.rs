@@ -25,6 +25,7 @@ use kernel::time::{SimDuration, SimTime};
 use kernel::wire;
 
 use crate::metrics::split_label;
+use crate::outputs::{OutputChecker, OutputExpectation};
 use crate::protocol_spec::RunnableSpec;
 
 /// A function that returns the keyring of each node.
@@ -111,6 +112,8 @@ pub struct RequestedProperty {
     pub within: SimDuration,
     /// The nodes to which the property applies.
     pub scope: NodeScope,
+    /// The operands, if the property is an `outputs` assertion.
+    pub outputs: Option<Arc<OutputExpectation>>,
 }
 
 /// The nodes to which a property applies.
@@ -308,13 +311,18 @@ impl MonitorConfig {
         known.append(&mut property_specs());
         let overlay = &self.overlay;
         let mut monitors = Vec::new();
-        for RequestedProperty { name, within, scope } in &self.properties {
-            monitors.push(match known.iter().find(|spec| spec.info.name == name) {
-                Some(spec) => {
+        for RequestedProperty { name, within, scope, outputs } in &self.properties {
+            monitors.push(match (outputs, known.iter().find(|spec| spec.info.name == name)) {
+                (Some(expected), _) => {
+                    let checker =
+                        Box::new(OutputChecker::new(Arc::clone(expected), overlay.nodes()));
+                    Monitor::Port(scope.restrict(checker, overlay.nodes()), *within)
+                }
+                (None, Some(spec)) => {
                     let property = Box::new(ReportExemptions::new((spec.checker)(overlay)));
                     Monitor::Port(scope.restrict(property, overlay.nodes()), *within)
                 }
-                None => Monitor::Invariant(name),
+                (None, None) => Monitor::Invariant(name),
             });
         }
         let mut unobserved = self.metrics.clone();

@@ -16,6 +16,7 @@ pub mod history;
 pub mod library;
 pub mod marks;
 pub mod metrics;
+mod outputs;
 pub mod overlay;
 mod pool;
 pub mod protocol_spec;

@@ -35,11 +35,8 @@ impl LibraryFile {
     /// Returns the first sentence of the scenario's description.
     #[must_use]
     pub fn summary(&self) -> String {
-        #[derive(Default, serde::Deserialize)]
-        struct Scenario {
-            about: String,
-        }
-        let Scenario { about: description } = ron::from_str(self.text).unwrap_or_default();
+        let about = crate::editor::source_of(self.text, None, &["about"]);
+        let description: String = about.and_then(|it| ron::from_str(&it).ok()).unwrap_or_default();
         let mut prefixes = description.match_indices(". ").map(|(end, _)| &description[..end]);
         let first = prefixes.find(|it| !it.ends_with(" et al")).unwrap_or(&description);
         first.trim_end_matches('.').to_owned()

@@ -7,7 +7,7 @@ mod value;
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use engine::sim::{Counters, GaugeStats, MarkCount, MetricsSnapshot, SimOutcome};
+use engine::sim::{Counters, GaugeStats, MarkCount, MetricsSnapshot, SimOutcome, StopReason};
 use kernel::histogram::Histogram;
 use kernel::id::NodeId;
 use kernel::property::Totals;
@@ -15,6 +15,7 @@ use kernel::property::{self, CheckResult, MeasuredValue, Measurement, Metric, Mo
 use kernel::time::{SimDuration, SimTime};
 
 use crate::format::{MetricExpr, MetricInfo, MetricKind, MetricUnit, Statistic};
+pub use builtin::BACKGROUND_SENDS;
 use builtin::BUILTIN_METRICS;
 pub(crate) use builtin::MESSAGES_PER_REQUEST;
 pub use labels::{MARK_COUNT, canonical_name, split_label};
@@ -44,7 +45,9 @@ pub(crate) fn is_builtin(name: &str) -> bool {
 /// Returns the reason why a run has no value for a metric.
 pub(crate) fn missing_value_reason(name: &str) -> &'static str {
     match name {
-        MESSAGES_PER_REQUEST => "nothing to measure: there was no request",
+        MESSAGES_PER_REQUEST => {
+            "nothing to measure: there was no request, or the background traffic is unknown because a fault depends on the workload"
+        }
         "steps" => "not measured in a run of this size",
         "rounds" => {
             "nothing to measure: no message was delivered, or steps are not counted in a run of this size"
@@ -180,6 +183,21 @@ pub(crate) fn final_measurements(outcome: &SimOutcome) -> impl Iterator<Item = M
     })
 }
 
+/// The messages that are sent even without requests.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Background {
+    /// The messages of the protocol.
+    pub sends: u64,
+    /// The messages on the network, including those of the links.
+    pub messages: u64,
+}
+
+impl Background {
+    pub(crate) const fn of(counters: &Counters) -> Background {
+        Background { sends: counters.sends, messages: counters.messages }
+    }
+}
+
 /// The metrics of one run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Metrics {
@@ -188,6 +206,8 @@ pub struct Metrics {
     /// Latency of the last delivery in message delays. `None` if the latency was not computed, because it was not
     /// requested or the run was too large.
     pub steps: Option<u32>,
+    /// The messages that the protocol sends without its workload. `None` if they are unknown, or need a second run that was not requested.
+    pub background: Option<Background>,
     /// Number of events, as numbered in the trace.
     pub events: u64,
     /// Virtual time at the end of the run, in nanoseconds.
@@ -224,6 +244,12 @@ impl Metrics {
             operations: Vec::new(),
             counters: outcome.counters.clone(),
             steps,
+            background: match (outcome.stop_reason, &outcome.counters) {
+                (_, counters @ Counters { requests: 0, .. }) => Some(Background::of(counters)),
+                // Periodic messages need timers, or else they never end.
+                (StopReason::Quiescent, Counters { timers: 0, .. }) => Some(Background::default()),
+                _ => None,
+            },
             events: outcome.events,
             virtual_time_ns: outcome.end_time.as_nanos(),
             in_flight: outcome.in_flight,
@@ -240,6 +266,7 @@ impl Metrics {
     ) -> Metrics {
         Metrics {
             counters: snapshot.counters,
+            background: None,
             steps: None,
             events: snapshot.events,
             virtual_time_ns: snapshot.at.as_nanos(),

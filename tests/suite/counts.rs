@@ -272,9 +272,7 @@ in_both_tiers!(agreement_cost_matches_formula, 7, 20);
 fn messaging_cost_matches_formula() {
     const LOG_STOP_CONDITION: &str = "stop: (at: \"6s\", when: Never)";
     let publish = |count: u64, node: u64, operation: &str| {
-        format!(
-            "(every: \"200ms\", from: \"500ms\", count: {count}, node: {node}, do: {operation})"
-        )
+        format!("(every: \"200ms\", at: \"500ms\", count: {count}, node: {node}, do: {operation})")
     };
     let subscribe =
         |count: u64| format!("(at: \"1ms\", node: 1..={count}, do: Subscribe(\"a\")), ");
@@ -341,7 +339,7 @@ fn page_fault_cost_matches_formula() {
             "protocol: Ivy, links: Assumed(Reliable), workload: [\
              (at: \"1ms\", node: 1, do: Write(address: 0, value: 1)), \
              (at: \"1s\", node: 3..={}, do: Read(address: 0)), \
-             (every: \"1s\", from: \"6s\", count: 3, node: 2, do: Write(address: 0, value: 2))]",
+             (every: \"1s\", at: \"6s\", count: 3, node: 2, do: Write(address: 0, value: 2))]",
             2 + readers
         );
         for (seed, counters) in counters_per_seed(8, 6, &fields) {
@@ -357,7 +355,7 @@ fn page_fault_cost_matches_formula() {
 fn mutex_entry_cost_matches_formula() {
     let (entry, repeated_entries) = (
         "workload: [(at: \"1ms\", node: 1, do: Enter)]",
-        "workload: [(every: \"2s\", from: \"1ms\", until: \"9s\", node: 2, do: Enter)]",
+        "workload: [(every: \"2s\", at: \"1ms\", until: \"9s\", node: 2, do: Enter)]",
     );
     for root in 2..=5 {
         let n = root * root;
@@ -382,7 +380,8 @@ fn mutex_entry_cost_matches_formula() {
 #[test]
 fn leader_based_log_cost_matches_formula() {
     // Node 0 times out first. A heartbeat round trip is shorter than the heartbeat interval.
-    const RAFT: &str = "protocol: Raft(timeout: \"1s\", heartbeat: \"400ms\", pre_vote: false)";
+    const RAFT: &str =
+        "protocol: Raft(timeout: \"1s\", heartbeat_every: \"400ms\", pre_vote: false)";
     for n in 3..=13 {
         let drift = format!("faults: [Drift(node: 1..={}, ppm: -700_000, until: \"3s\")]", n - 1);
         let run = |commands: &str| {
@@ -425,11 +424,11 @@ fn leader_based_log_cost_matches_formula() {
 /// Failure detectors and SWIM have a constant cost per period, so ten more periods add ten times that cost.
 fn detector_period_cost_matches_formula(max_nodes: u64) {
     let detectors = [
-        ("PerfectDetector(period: \"1s\")", "Assumed(Reliable)", "2*n*(n-1)"),
-        ("EventuallyPerfectDetector(period: \"1s\")", "Assumed(Reliable)", "2*n*(n-1)"),
+        ("PerfectDetector(every: \"1s\")", "Assumed(Reliable)", "2*n*(n-1)"),
+        ("EventuallyPerfectDetector(every: \"1s\")", "Assumed(Reliable)", "2*n*(n-1)"),
         ("HeartbeatDetector(every: \"1s\")", "FairLoss", "n*(n-1)"),
         ("PhiAccrualDetector(every: \"1s\", acceptable_pause: \"400ms\")", "FairLoss", "n*(n-1)"),
-        ("Swim(period: \"1s\", timeout: \"450ms\")", "FairLoss", "2*n"),
+        ("Swim(every: \"1s\", timeout: \"450ms\")", "FairLoss", "2*n"),
     ];
     for (protocol, links, cost) in detectors {
         for n in 3..=max_nodes {

@@ -8,7 +8,7 @@ use engine::sim::{Fault, Setup, Sim, Trigger};
 use engine::trace::{DropReason, Recorder, TraceEventKind};
 use kernel::prelude::*;
 use kernel::random::Delay;
-use multicast::{Basic, Eager, Multicast, Originator};
+use multicast::{BestEffortMulticast, EagerMulticast, Multicast, Originator};
 
 /// The outcome of sending a message: the delay of each copy, and whether the message was lost.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -37,8 +37,8 @@ fn message_outcomes(
     setup.fault_count = u32::try_from(crashes.len()).expect("the value should fit in a u32");
     setup.faults = crashes.to_vec();
     let mut sim = Sim::new(setup, |_| {
-        Eager::<u8>::new(Originator::Immediate, None)
-            .over(Basic::<_, Reliable>::new())
+        EagerMulticast::<u8>::new(Originator::Immediate, None)
+            .over(BestEffortMulticast::<_, Reliable>::new())
             .over(AssumedLink::new())
     });
     sim.record(Recorder::new(false, 100_000));

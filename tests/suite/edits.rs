@@ -46,7 +46,7 @@ fn operation(scenario: &Scenario) -> Option<String> {
 fn with_random_entries(tested: &LibraryRun, t: u64) -> Option<Scenario> {
     let (scenario, half, mean) = (&tested.scenario, t / 2, t / 3);
     let faults = format!(
-        r#"Pause(node: Random(count: 1), between: ("0s", "{half}ns"), until: "{t}ns"),
+        r#"Pause(node: Random(count: 1), at: Uniform("0s", "{half}ns"), until: "{t}ns"),
         Isolate(node: Random(count: 1), at: "{half}ns", until: "{t}ns"),
         Pause(node: Random(count: 1), when: AfterSends(1), for: "{half}ns"),"#
     );
@@ -65,7 +65,7 @@ fn with_random_entries(tested: &LibraryRun, t: u64) -> Option<Scenario> {
 fn edits(scenario: &Scenario, t: u64) -> Vec<(u64, String)> {
     let later = 2 * t;
     let faults = format!(
-        r#"Pause(node: Random(count: 1), between: ("{t}ns", "{later}ns"), for: "1ms"),
+        r#"Pause(node: Random(count: 1), at: Uniform("{t}ns", "{later}ns"), for: "1ms"),
         Isolate(node: Random(count: 1), at: "{t}ns", for: "1ms"),
         Pause(node: All, at: "{later}ns", for: "1ms", resume_order: TimersFirst),
         Degrade(delay: "1ms", at: "{t}ns", for: "1ms"),
@@ -87,7 +87,7 @@ fn edits(scenario: &Scenario, t: u64) -> Vec<(u64, String)> {
         ),
     ];
     all.extend(operation(scenario).map(|operation| {
-        let schedule = format!(r#"every: Exponential(mean: "{t}ns"), from: "{t}ns", count: 2"#);
+        let schedule = format!(r#"every: Exponential(mean: "{t}ns"), at: "{t}ns", count: 2"#);
         (t, surround(scenario, "workload", &format!("({schedule}, node: All, {operation}"), ""))
     }));
     for (index, entry) in scenario.workload.iter().enumerate().take(3) {

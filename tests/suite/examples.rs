@@ -125,9 +125,7 @@ fn library_covers_every_format_feature() {
         }
         // Opt-in features appear in the resolved text only if they are enabled.
         let resolved = &scenario.resolved_text();
-        for field in
-            ["bandwidth:", "fifo: true", "checksum: false", "flap:", "both: true", "disk: Lost"]
-        {
+        for field in ["bandwidth:", "fifo: true", "checksum: false", "both: true", "disk: Lost"] {
             if resolved.contains(field) {
                 fields.insert(field);
             }
@@ -162,7 +160,6 @@ fn library_covers_every_format_feature() {
         "bandwidth:",
         "fifo: true",
         "checksum: false",
-        "flap:",
         "both: true",
         "disk: Lost",
         "loss",

@@ -144,7 +144,7 @@ fn explains_relevant_clock_drift() {
 fn explain_suspicion(fault: &str) -> Vec<String> {
     explain(&format!(
         r#"seed: 1, nodes: 4, network: (latency: Fixed("1ms")),
-        protocol: Swim(period: "1s", timeout: "300ms", proxies: 0, suspicion_timeout: "2s", bug: NeverRefutes),
+        protocol: Swim(every: "1s", timeout: "300ms", proxies: 0, suspicion_timeout: "2s", bug: NeverRefutes),
         faults: [{fault}], expect: ["always strong_accuracy"], stop: (at: "20s", when: Never)"#
     ))
 }
@@ -284,10 +284,10 @@ fn explains_backlog_by_consumer_crash() {
 #[test]
 fn explains_reordering_by_leader_crash() {
     insta::assert_snapshot!(explain(
-        r#"nodes: 6, protocol: InSyncReplicas(brokers: 3, partitions: 1, session: "200ms", lag_max: "400ms", retry: "100ms"),
+        r#"nodes: 6, protocol: InSyncReplicas(brokers: 3, partitions: 1, session: "200ms", lag_max: "400ms", retry_every: "100ms"),
         network: (latency: Uniform(min: "1ms", max: "5ms")),
         faults: [Crash(node: 1, at: "400ms")],
-        workload: [(every: "20ms", from: "100ms", count: 60, node: 5, do: Publish(key: "ann"))],
+        workload: [(every: "20ms", at: "100ms", count: 60, node: 5, do: Publish(key: "ann"))],
         expect: ["always key_order"], stop: (at: "2500ms", when: Never)"#).join("\n"));
 }
 
@@ -475,7 +475,7 @@ fn rows_do_not_depend_on_the_text_of_a_payload() {
     let rows = |account: &str| {
         let lines = explain(&format!(
             r#"nodes: 3, network: (latency: Fixed("5ms")), protocol: RetryRpc(timeout: "50ms", retries: 3, idempotency: Off),
-            workload: [(at: "1ms", node: 1, do: Call(Deposit("ann", 10))), (every: "9ms", from: "1ms", until: "60ms", node: 2, do: Call(Balance("{account}")))],
+            workload: [(at: "1ms", node: 1, do: Call(Deposit("ann", 10))), (every: "9ms", at: "1ms", until: "60ms", node: 2, do: Call(Balance("{account}")))],
             faults: [OneWay(from: 0, to: 1, at: "0s", until: "30ms")], expect: ["always at_most_once_effect"]"#
         ));
         lines.join("\n").replace(&format!("\"{account}\""), "account")

@@ -36,6 +36,7 @@ mod fault_reports;
 mod faults;
 mod golden;
 mod imports;
+mod language;
 mod library;
 mod live;
 mod malformed;

@@ -199,7 +199,7 @@ fn churn_continues_in_later_incarnation() {
 fn joining_nodes_use_no_state_before_they_join() {
     let state = |faults: &str| {
         let scenario = scenario(&format!(
-            r#"nodes: 500, protocol: Swim(period: "1s", timeout: "300ms", suspicion_timeout: "3s"), links: FairLoss,
+            r#"nodes: 500, protocol: Swim(every: "1s", timeout: "300ms", suspicion_timeout: "3s"), links: FairLoss,
             faults: [{faults}], stop: (at: "1600ms", when: Never)"#
         ));
         let scenario = scenario.expect("the scenario should be valid");

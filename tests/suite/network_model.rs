@@ -246,7 +246,7 @@ fn a_degradation_affects_only_its_channels_and_its_period() {
         for (effect, delay) in [(r#"delay: "70ms""#, Some(70)), ("loss: 1.0", None)] {
             let fields = format!(
                 r#"nodes: 3, protocol: BestEffortMulticast, links: Weaker(FairLoss),
-                workload: [(every: "10ms", from: "2ms", count: 6, node: 0, do: Multicast("m"))],
+                workload: [(every: "10ms", at: "2ms", count: 6, node: 0, do: Multicast("m"))],
                 faults: [Degrade(from: {from}, to: {to}, {effect}, at: "{start}ms", for: "{length}ms")]"#
             );
             let mut expected = Vec::new();
@@ -269,7 +269,7 @@ fn a_degradation_affects_only_its_channels_and_its_period() {
 fn overlapping_degradations_lose_messages_independently() {
     let run = simulate(
         r#"nodes: 2, network: (loss: 0.5), protocol: BestEffortMulticast, links: Weaker(FairLoss),
-        workload: [(every: "1ms", from: "1ms", count: 2000, node: 0, do: Multicast("m"))],
+        workload: [(every: "1ms", at: "1ms", count: 2000, node: 0, do: Multicast("m"))],
         faults: [Degrade(loss: 0.5), Degrade(loss: 0.5)]"#,
     );
     // The mean is 250, and the standard deviation is 15.
@@ -478,7 +478,7 @@ fn batches_of_sendable_payloads_are_sendable() {
             let count = 70_000 / size + 2;
             let run = simulate(&format!(
                 r#"nodes: 3, {fields}, stop: (at: "2s"),
-                workload: [(every: "1us", from: "600ms", count: {count}, node: 0, size: "{size}B", do: {operation})]"#
+                workload: [(every: "1us", at: "600ms", count: {count}, node: 0, size: "{size}B", do: {operation})]"#
             ));
             assert_eq!(run.metrics.counters.too_large, 0, "{fields}, {size}B");
         }

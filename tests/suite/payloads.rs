@@ -46,7 +46,7 @@ fn random_workloads_repeat_no_request() {
                 let schedule = [
                     r#"at: "Tms""#,
                     r#"at: "Tms", number: 2"#,
-                    r#"every: "2ms", from: "Tms", count: 3"#,
+                    r#"every: "2ms", at: "Tms", count: 3"#,
                 ];
                 let schedule = schedule.choose(rng).unwrap().replace('T', &at.to_string());
                 let node = ["0", "1", "All", "Random(count: 2)"].choose(rng).unwrap();

@@ -58,9 +58,21 @@ fn states_are_captured_after_each_event() {
     );
     let changes: Vec<_> = changes_for(1).collect();
     assert_eq!(changes.len(), 2);
-    assert!(changes.iter().all(|change| change.text.contains("Eager {")));
+    assert!(changes[0].steps[0].2[0].contains("EagerMulticast {"));
     assert_eq!(changes[0].event, 0);
-    assert_ne!(changes[0].text, changes[1].text);
+    assert!(!changes[1].steps.is_empty());
+}
+
+/// The states of a Raft server grow with its log, and the statuses must not end with them.
+#[test]
+fn states_and_statuses_cover_a_run_with_large_states() {
+    let text = r#"(name: "a", nodes: 5, protocol: Raft, stop: (at: 3s, when: Never),
+        workload: [(every: 10ms, at: 500ms, until: 3s, node: 0, do: Append("x"))], expect: ["eventually no_lost_command within 1s"])"#;
+    let Playback { trace, states, states_end, statuses, .. } =
+        playback(&parse(builtin_registry(), text), Some(10_000)).unwrap();
+    let end = trace.events.len() as u64 * 9 / 10;
+    assert_eq!(states_end, None);
+    assert!(states.last().unwrap().event > end && statuses.last().unwrap().event > end);
 }
 
 #[test]

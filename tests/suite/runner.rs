@@ -415,7 +415,7 @@ fn sometimes_accepts_a_property() {
 /// Removing a fault from the list does not change the targets or times drawn for the others.
 #[test]
 fn fault_draws_do_not_depend_on_list_position() {
-    let crash = "Crash(node: Random(count: 3), between: (\"1ms\", \"9ms\"))";
+    let crash = "Crash(node: Random(count: 3), at: Uniform(\"1ms\", \"9ms\"))";
     let first = "Crash(node: 19, at: \"20ms\")";
     let single_fault = run_eager_multicast(&format!("{ONE_MULTICAST}, faults: [{crash}]")).crashed;
     let second =
@@ -440,7 +440,7 @@ fn fault_draws_do_not_depend_on_list_position() {
 #[test]
 fn repeated_multicasts_are_distinct_messages() {
     let run = run_eager_multicast(
-        "workload: [(every: \"10ms\", from: \"0s\", until: \"50ms\", node: 0, do: Multicast(\"tick\"))], \
+        "workload: [(every: \"10ms\", at: \"0s\", until: \"50ms\", node: 0, do: Multicast(\"tick\"))], \
          expect: [\"eventually agreement within 1s\", \"always no_duplication\"]",
     );
     assert_eq!(run.verdict, Verdict::Pass);

@@ -6,7 +6,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use builtin::builtin_registry;
 use consensus::PaxosSettings;
-use consensus::raft::RaftSpec;
+use consensus::raft::RaftSettings;
 use kernel::id::NodeId;
 use kernel::time::SimDuration;
 use rand::{RngExt, SeedableRng};
@@ -36,7 +36,7 @@ const FAULTS: &[(&str, bool)] = &[
     ("BrownOut(node: N, factor: 4)", true),
     ("Omission(node: N, send: 0.3, receive: 0.2)", true),
     (r#"SlowDisk(node: N, latency: Uniform(min: "1ms", max: "4ms"))"#, true),
-    ("LostWrites(node: N, count: 2)", true),
+    ("LostWrites(node: N, writes: 2)", true),
     ("TornWrite(node: N)", true),
     (r#"FullDisk(node: N, capacity: "64B")"#, true),
     ("FailingDisk(node: N, p: 0.3)", true),
@@ -47,7 +47,7 @@ const FAULTS: &[(&str, bool)] = &[
     (r#"Degrade(from: N, to: [M], loss: 0.3, delay: Uniform(min: "1ms", max: "40ms"))"#, true),
     ("Bridge(node: N)", true),
     ("MajorityRing()", true),
-    (r#"Isolate(node: N, flap: (down: "3ms", up: "7ms"))"#, true),
+    (r#"Isolate(node: N, for: "3ms", every: "10ms")"#, true),
 ];
 
 /// Protocols with their own entries, one that becomes idle, and latencies with which many events coincide.
@@ -60,7 +60,7 @@ const SCENARIOS: &[(&str, &str)] = &[
     ),
     (
         r#"protocol: Paxos(timeout: "20ms"), links: Assumed(Reliable), network: (latency: "1ms"), stop: (at: "3s"),
-        faults: [Isolate(node: 2, at: "0s", flap: (down: "3ms", up: "7ms"))]"#,
+        faults: [Isolate(node: 2, at: "0s", for: "3ms", every: "10ms")]"#,
         r#"Propose("v")"#,
     ),
     (
@@ -169,9 +169,9 @@ fn failure(test: impl FnOnce(&TempDir)) -> (String, String) {
     (message, recording)
 }
 
-fn raft_failure(script: impl FnMut(&mut Simulation<'_, RaftSpec>) + Send) -> (String, String) {
+fn raft_failure(script: impl FnMut(&mut Simulation<'_, RaftSettings>) + Send) -> (String, String) {
     failure(|directory| {
-        simulate::<RaftSpec>(ScenarioSource::new(FAILOVER).output(directory), 3..=4, script)
+        simulate::<RaftSettings>(ScenarioSource::new(FAILOVER).output(directory), 3..=4, script)
     })
 }
 
@@ -210,7 +210,7 @@ fn a_violation_is_explained_and_is_in_the_recording() {
 /// The checkers of the scripted run would take the partition to be permanent.
 #[test]
 fn a_fault_that_ends_suspends_the_deadlines() {
-    simulate::<RaftSpec>(FAILOVER, [1], |sim| {
+    simulate::<RaftSettings>(FAILOVER, [1], |sim| {
         let partition = sim.partition([NodeId(0)]);
         sim.request(NodeId(0), r#"Append("x")"#);
         sim.run_for(ms(3_000));
@@ -220,7 +220,7 @@ fn a_fault_that_ends_suspends_the_deadlines() {
 
 #[test]
 fn impossible_actions_fail_at_the_line_of_the_test() {
-    type Script = fn(&mut Simulation<'_, RaftSpec>);
+    type Script = fn(&mut Simulation<'_, RaftSettings>);
     let cases: [(Script, &str); 13] = [
         (|sim| sim.request(NodeId(0), r#"Apend("x")"#), "Append"),
         (|sim| sim.request(NodeId(5), r#"Append("x")"#), "node 5"),
@@ -260,7 +260,7 @@ fn a_request_cannot_take_the_payload_of_a_later_entry() {
     let (message, _) = failure(|directory| {
         let source = ScenarioSource::new(FAILOVER)
             .set("workload", r#"[(at: "1s", node: 0, do: Append("x"))]"#);
-        simulate::<RaftSpec>(source.output(directory), [1], |sim| {
+        simulate::<RaftSettings>(source.output(directory), [1], |sim| {
             sim.request(NodeId(0), r#"Append("x")"#)
         });
     });
@@ -329,7 +329,7 @@ fn a_goal_must_be_reached_with_some_seed() {
 #[test]
 fn each_output_is_selected_once_and_choices_follow_the_seed() {
     let mut choices = Vec::new();
-    simulate::<RaftSpec>(FAILOVER, [1, 2, 1], |sim| {
+    simulate::<RaftSettings>(FAILOVER, [1, 2, 1], |sim| {
         choices.push([sim.choose(0..1_000), sim.choose(0..1_000)]);
         sim.request(NodeId(0), r#"Append("x")"#);
         sim.run_for(ms(1_000));

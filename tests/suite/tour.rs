@@ -63,6 +63,21 @@ fn protocol_tutorial_works() {
     assert_eq!(runs.len(), 2);
 }
 
+#[test]
+fn layering_tutorial_quotes_its_template() {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
+    let read = |file: &str| {
+        fs::read_to_string(root.join(file))
+            .expect("the file should be readable")
+            .replace("\r\n", "\n")
+    };
+    let (page, template) =
+        (read("docs/tutorial-layers.md"), read("commands/template/ports/consensus/lib.rs"));
+    for block in page.split("```rust\n").skip(1).filter_map(|it| it.split("```").next()) {
+        assert!(template.contains(block), "the template lacks:\n{block}");
+    }
+}
+
 /// The hosted protocol example works as documented.
 #[test]
 fn custom_protocol_can_be_hosted() {

@@ -16,7 +16,7 @@ use crate::golden::run_unexplained;
 fn assert_stall_is_noticed(system: &str, request: &str, fault: &str, assertions: &[&str]) {
     for faults in ["", fault] {
         let text = format!(
-            r#"(name: "a", {system}, workload: [(every: "33ms", from: "9ms", until: "9s", {request})], faults: [{faults}],
+            r#"(name: "a", {system}, workload: [(every: "33ms", at: "9ms", until: "9s", {request})], faults: [{faults}],
             expect: {assertions:?}, stop: (at: "999500us", when: Never))"#
         );
         for result in run_unexplained(&parse(builtin_registry(), &text)).assertions {
@@ -76,7 +76,7 @@ fn equal_commands_have_their_own_latencies() {
     let [distinct, equal] = [true, false].map(|numbered| {
         let text = format!(
             r#"(name: "a", nodes: 3, protocol: Raft, expect: ["min(commit_latency) > 1ms"], stop: (at: "1s", when: Never),
-            workload: [(every: "1ms", from: "500ms", count: 20, numbered: {numbered}, node: 0, do: Append("x"))])"#
+            workload: [(every: "1ms", at: "500ms", count: 20, numbered: {numbered}, node: 0, do: Append("x"))])"#
         );
         run_unexplained(&parse(builtin_registry(), &text)).metrics.measurements
     });
@@ -98,7 +98,7 @@ fn later_polls_do_not_dilute_a_ratio() {
     assert_all(
         AssertionStatus::Violated,
         r#"services: {"db": (store: Database, on: {"w": [Io("900ms"), Call("down"), Write], "changes": [Changes]}), "down": (on: {"get": []}, kill: [(at: "0s")]), "p": (poll: (call: "db.changes", every: "10ms", each: [Cpu("1ms")]))},
-            workload: [(every: "10ms", from: "200ms", until: "990ms", do: Call("db.w"))],
+            workload: [(every: "10ms", at: "200ms", until: "990ms", do: Call("db.w"))],
             expect: ["success_ratio(db) before 1s >= 0.95", "success_ratio(db) before 2s >= 0.95"], stop: (at: "30s", when: Never)"#,
     );
 }
@@ -158,7 +158,7 @@ fn later_faults_count_and_later_requests_do_not() {
     assert_all(
         AssertionStatus::Held,
         r#"services: {"api": (on: {"get": [Io("100ms")], "bad": [Call("down")]}), "down": (on: {"get": []}, kill: [(at: "0s")])},
-            workload: [(every: "10ms", until: "5s", do: Call("api.get")), (every: "10ms", from: "5s", until: "6s", do: Call("api.bad"))],
+            workload: [(every: "10ms", until: "5s", do: Call("api.get")), (every: "10ms", at: "5s", until: "6s", do: Call("api.bad"))],
             expect: ["success_ratio before 5s == 1"]"#,
     );
 }
@@ -197,7 +197,7 @@ fn calls_can_take_longer_than_the_run() {
 #[test]
 fn latency_bound_states_the_failed_operations_that_it_omits() {
     let text = r#"Scenario(name: "t", services: {"api": (on: {"get": [Io("1ms")], "bad": [Call("down")]}), "down": (on: {"get": []}, kill: [(at: "0s")])},
-        workload: [(every: "100ms", count: 30, do: Call("api.get")), (every: "100ms", from: "1050ms", count: 14, do: Call("api.bad"))],
+        workload: [(every: "100ms", count: 30, do: Call("api.get")), (every: "100ms", at: "1050ms", count: 14, do: Call("api.bad"))],
         expect: ["max(call_latency) < 1s", "max(call_latency) after 2s < 1s", "max(call_latency) before 950ms < 1s"])"#;
     let run = run_unexplained(&parse(builtin_registry(), text));
     let [all, late, early] = [0, 1, 2].map(|index| &run.assertions[index].detail);

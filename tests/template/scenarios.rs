@@ -22,6 +22,23 @@ fn scenarios() {
     });
 }
 
+/// The two failures in the tutorial on stacking protocols.
+#[test]
+fn flooding_consensus_needs_its_rounds_and_an_accurate_detector() {
+    let text = include_str!("../../commands/template/ports/consensus/crate0.ron")
+        .replace("stop:", "expect_violation: [\"uniform_agreement\"], stop:");
+    let slow = text
+        .replace("Crash(node: 0, when: AfterSends(1))", "")
+        .replace("Uniform(min: \"1ms\", max: \"5ms\")", "250ms")
+        .replace("300ms", "2s");
+    let file = std::path::Path::new(env!("CARGO_TARGET_TMPDIR")).join("flooding.ron");
+    for text in [text.replace("rounds: 3", "rounds: 1"), slow] {
+        std::fs::write(&file, text).unwrap();
+        // `runs` panics unless the violation occurs.
+        assert_eq!(runs(&consensus::registry(), &file).len(), 1);
+    }
+}
+
 #[test]
 fn other_ports() {
     for (port, registry) in [

@@ -224,7 +224,7 @@ class RabbitMqExperiment:
 
     def connect(self, node):
         client = self.clients[node] = AmqpClient(self.port)
-        if not self.settings.get("poll"):
+        if not self.settings.get("poll_every"):
             client.call(spec.Basic.Qos(prefetch_count=self.settings.get("prefetch") or 0))
             client.call(spec.Basic.Consume(0, self.prefix + self.queue_of[node]["name"]))
 
@@ -370,7 +370,7 @@ def random_queue_settings(rng, kind):
         settings["exchanges"] = [{"name": "x", "type": Keyword("Fanout")}]
         settings["bindings"] = [{"source": "x", "destination": name} for name in "ab"]
     if kind == "poll":
-        return settings | {"poll": "1s"}
+        return settings | {"poll_every": "1s"}
     if kind == "single":
         settings["queues"][0]["consumers"] = rng.randint(2, 3)
         settings["order"] = Keyword("SingleActive")

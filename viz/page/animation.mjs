@@ -8,7 +8,7 @@ import { chromium } from "playwright-core";
 
 const [url, picture] = process.argv.slice(2);
 const browser = await chromium.launch({ executablePath: process.env.CHROMIUM ?? "/usr/bin/chromium" });
-const tab = await browser.newPage({ viewport: { width: 1360, height: 600 } });
+const tab = await browser.newPage({ viewport: { width: 1200, height: 600 } });
 const [directory, frames] = [mkdtempSync(join(tmpdir(), "stormglass-frames-")), []];
 
 async function capture(centiseconds) {
@@ -24,24 +24,23 @@ async function pointAt(selector) {
   await style.evaluate((it) => it.remove());
 }
 
-async function play(summary) {
+async function show(summary) {
   await tab.locator("#summary", { hasText: summary }).waitFor();
-  for (let step = 0; step <= 25; step++) {
-    await tab.fill("#slider", String(step / 25));
-    await capture(step === 25 ? 150 : 10);
-  }
+  await capture(350);
 }
 
 await tab.goto(url);
-await tab.waitForSelector("#crash-after");
+await tab.waitForSelector(".names button");
+await pointAt(".names button:first-child");
+await tab.click(".names button");
 await pointAt("#crash-after");
 await tab.click("#crash-after");
-await play("crashed");
+await show("crashed");
 await pointAt("[name=Protocol]");
 await tab.selectOption("[name=Protocol]", "EagerMulticast");
-await play("EagerMulticast");
-await pointAt("#plot");
-await tab.click("#plot");
+await show("EagerMulticast");
+await pointAt("#charts-tab");
+await tab.click("#charts-tab");
 await tab.waitForSelector("#chart img");
 await capture(400);
 await browser.close();

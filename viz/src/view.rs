@@ -4,10 +4,9 @@
 //! base64-encoded zlib stream. The stream contains the length of a JSON document, the document, and the events as
 //! columns in typed array layout. `page/src/data.ts` decodes it.
 
-use std::collections::BTreeMap;
 use std::fmt::Write;
 
-use engine::trace::{EventFields, Trace, TraceEventKind};
+use engine::trace::{EventFields, StateDiff, Trace, TraceEventKind};
 use kernel::id::NodeId;
 use kernel::port_spec::RequestSpan;
 use kernel::protocol::StateSummary;
@@ -28,7 +27,9 @@ pub struct ViewerRun<'a> {
     /// Assertion status changes, in event order. May be empty.
     pub status_changes: Vec<AssertionStatusChange>,
     /// Process state changes, in event order. May be empty.
-    pub states: Vec<StateSnapshot>,
+    pub states: &'a [StateDiff],
+    /// The first event that `states` does not cover, if they end before the run.
+    pub states_end: Option<u64>,
     /// The changes of state summaries, each with its event ID, process and time, in event order. May be empty.
     pub summaries: &'a [(u64, NodeId, StateSummary, SimTime)],
     /// The spans of requests, each with its process and its end. May be empty.
@@ -68,17 +69,6 @@ pub struct AssertionStatusChange {
     pub status: &'static str,
 }
 
-/// A snapshot of a process's state after an event.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct StateSnapshot {
-    /// The event ID, or 0 for the initial state.
-    pub event: u64,
-    /// The process.
-    pub node: NodeId,
-    /// The state as human-readable, multiline text.
-    pub text: String,
-}
-
 /// A metric's values over the course of a run.
 #[derive(Clone, Debug, PartialEq)]
 pub struct MetricSeries {
@@ -100,11 +90,6 @@ const RUNS_PLACEHOLDER: &str = "<!--runs-->";
 /// The compression level, from 0 to 10. Higher levels gain little.
 const COMPRESSION_LEVEL: u8 = 6;
 const COLUMNS: usize = 11;
-/// Maximum number of lines, old and new combined, that the diff skips while searching for a match.
-const MAX_RESYNC_DISTANCE: usize = 100;
-/// Number of consecutive lines that must be equal to count as a match.
-const MIN_MATCHING_LINES: usize = 3;
-
 /// Returns the trace viewer's HTML for these runs. The first run is shown initially.
 #[must_use]
 pub fn render_html(runs: &[ViewerRun<'_>]) -> String {
@@ -147,7 +132,7 @@ fn encode_run(run: &ViewerRun<'_>) -> Vec<u8> {
         "widths": columns.each_ref().map(|(width, _)| *width),
         "unrecorded_events": run.trace.unrecorded_events,
         "status_changes": run.status_changes,
-        "states": encode_state_diffs(&run.states),
+        "states": run.states,
         "diverges_at": run.diverges_at,
     });
     if !run.summaries.is_empty() {
@@ -163,6 +148,9 @@ fn encode_run(run: &ViewerRun<'_>) -> Vec<u8> {
             .iter()
             .map(|(node, end, span)| json!([end.event, node, span, end.at.as_nanos()]))
             .collect();
+    }
+    if let Some(event) = run.states_end {
+        metadata["states_end"] = json!(event);
     }
     if let Some(window) = run.window {
         metadata["window"] = json!(window.map(SimTime::as_nanos));
@@ -185,17 +173,6 @@ fn encode_run(run: &ViewerRun<'_>) -> Vec<u8> {
     all.extend_from_slice(metadata.as_bytes());
     all.extend(columns.into_iter().flat_map(|(_, bytes)| bytes));
     all
-}
-
-/// Encodes each state as a diff against the node's previous state.
-fn encode_state_diffs(states: &[StateSnapshot]) -> Value {
-    let mut previous_lines: BTreeMap<NodeId, Vec<&str>> = BTreeMap::new();
-    let changed = states.iter().map(|state| {
-        let now: Vec<&str> = state.text.split('\n').collect();
-        let before = previous_lines.insert(state.node, now.clone()).unwrap_or_default();
-        json!({ "event": state.event, "node": state.node, "steps": diff_lines(&before, &now) })
-    });
-    changed.collect()
 }
 
 /// Converts a time series to JSON. NaN becomes null.
@@ -290,39 +267,6 @@ fn pack_column(column: &[i64]) -> (u8, Vec<u8>) {
     }
 }
 
-/// Computes a line diff as steps of (lines kept, lines deleted, lines inserted). Lines after the last step are kept.
-fn diff_lines<'a>(mut old: &[&str], mut new: &'a [&'a str]) -> Vec<(usize, usize, &'a [&'a str])> {
-    let mut steps = Vec::new();
-    loop {
-        let is_equal = |(one, other): &(&&str, &&str)| one == other;
-        let kept = old.iter().zip(new).take_while(is_equal).count();
-        (old, new) = (&old[kept..], &new[kept..]);
-        if old.is_empty() && new.is_empty() {
-            return steps;
-        }
-        let (deleted, inserted) = find_resync_point(old, new);
-        steps.push((kept, deleted, &new[..inserted]));
-        (old, new) = (&old[deleted..], &new[inserted..]);
-    }
-}
-
-/// Returns how many old lines and how many new lines to skip until the texts match again. If there is no match within
-/// [`MAX_RESYNC_DISTANCE`] lines, skips to the common suffix of the texts.
-fn find_resync_point(old: &[&str], new: &[&str]) -> (usize, usize) {
-    for distance in 1..=MAX_RESYNC_DISTANCE {
-        for deleted in distance.saturating_sub(new.len())..=distance.min(old.len()) {
-            let (one, other) = (&old[deleted..], &new[distance - deleted..]);
-            let next = one.len().min(MIN_MATCHING_LINES);
-            if next > 0 && other.len() >= next && one[..next] == other[..next] {
-                return (deleted, distance - deleted);
-            }
-        }
-    }
-    let ends = old.iter().rev().zip(new.iter().rev());
-    let last = ends.take_while(|(one, other)| one == other).count();
-    (old.len() - last, new.len() - last)
-}
-
 /// Encodes bytes as base64, whose alphabet cannot close an HTML element.
 fn base64(bytes: &[u8]) -> String {
     const DIGITS: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
@@ -349,16 +293,6 @@ mod tests {
         let encoded = texts.map(|text| base64(text.as_bytes()));
         let expected = ["", "Zg==", "Zm8=", "Zm9v", "Zm9vYg==", "Zm9vYmE=", "Zm9vYmFy"];
         assert_eq!(encoded, expected);
-    }
-
-    #[test]
-    fn diff_contains_only_changed_lines() {
-        let old = ["a", "1", "b", "c", "d", "x", "y", "e", "f", "g"];
-        let new = ["a", "2", "b", "c", "d", "e", "f", "g", "h"];
-        let diff = diff_lines(&old, &new);
-        assert_eq!(diff, [(1, 1, &["2"][..]), (3, 2, &[]), (3, 0, &["h"])]);
-        assert_eq!(diff_lines(&[], &["a"]), [(0, 0, &["a"][..])]);
-        assert_eq!(diff_lines(&old, &old), []);
     }
 
     #[test]

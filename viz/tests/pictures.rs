@@ -73,7 +73,7 @@ fn log_axis_notes_omitted_values() {
     let svg = chart.svg(Theme::Light);
     assert!(svg.contains("1 point is omitted: a log axis cannot show zero."));
     assert!(svg.contains("1 point is omitted: not a finite number."));
-    assert!(svg.contains("1 interval reaches zero and is clipped at the lower edge"));
+    assert!(svg.contains("1 interval reaches zero"));
     assert!(!svg.contains("NaN") && !svg.contains("inf"));
 }
 

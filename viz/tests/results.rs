@@ -102,7 +102,8 @@ fn power_law_fit_reports_confidence_interval() {
         runs += &format!("{point},7,,{n},{point},pass,{messages}\n");
     }
     let results = Results::parse(SWEEP, &runs).expect("the sweep is valid");
-    let chart = &charts(&[results], &ChartSpec::default()).expect("the columns exist")[0];
+    let chart = &charts(&[results], &ChartSpec { fit: true, ..ChartSpec::default() })
+        .expect("the columns exist")[0];
     // An independent computation gives the factor 10.09098 and the exponent 1.49849, with a confidence interval of
     // 1.46134 to 1.53563.
     assert_eq!(

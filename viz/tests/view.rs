@@ -7,7 +7,7 @@ use kernel::time::{SimDuration, SimTime};
 use serde_json::json;
 use viz::Theme;
 use viz::space_time::SpaceTimeDiagram;
-use viz::view::{AssertionStatusChange, StateSnapshot, ViewerRun, render_html};
+use viz::view::{AssertionStatusChange, ViewerRun, render_html};
 
 /// Returns a trace that covers every event layout. It includes a number wider than 32 bits and a string that attempts
 /// HTML injection.
@@ -65,11 +65,8 @@ fn embedded_run_contains_no_markup() {
             assertion: "always no_creation".into(),
             status: "held",
         }],
-        states: vec![StateSnapshot {
-            event: 0,
-            node: NodeId(1),
-            text: "Eager {\n    next: 0,\n}".into(),
-        }],
+        states: &[engine::trace::StateDiff::new(0, NodeId(1), "", "Eager { next: 0 }")],
+        states_end: None,
         partitions: Vec::new(),
         metrics: Vec::new(),
         diverges_at: None,

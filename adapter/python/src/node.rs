@@ -170,8 +170,9 @@ impl<P: Port> Protocol for Process<P> {
     fn state_summary(&self) -> Option<StateSummary> {
         let summary =
             self.object.program().description.has_summary.then(|| self.object.summary())?;
-        let (phase, detail): (Name, String) = serde_json::from_str(summary).ok()?;
-        Some(StateSummary { phase: phase.0, detail })
+        let (phase, detail, items): (Name, String, Vec<String>) =
+            serde_json::from_str(summary).ok()?;
+        Some(StateSummary { phase: phase.0, detail, items })
     }
 }
 

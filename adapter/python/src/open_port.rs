@@ -76,6 +76,17 @@ impl PortSpec for OpenPort {
         })
     }
 
+    fn output_fields(indication: &Indication) -> impl serde::Serialize {
+        let (Indication::Output(message) | Indication::Response(_, message, _)) = indication;
+        let mut fields = serde_json::Map::from_iter(
+            message.fields.iter().map(|(name, it)| (name.as_str().to_owned(), it.to_json())),
+        );
+        if let Indication::Response(.., result) = indication {
+            fields.insert("returned".to_owned(), result.to_json());
+        }
+        serde_json::json!({ message.kind.0: fields })
+    }
+
     fn properties() -> Vec<PropertySpec<Self>> {
         Vec::new()
     }

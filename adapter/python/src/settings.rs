@@ -47,7 +47,6 @@ impl PythonSettings {
     /// Reads the parameters, and imports the Python code unless this process already has. Returns `None` after reporting an error
     /// or a missing permit.
     pub fn load(reader: &mut dyn Reader) -> Option<PythonSettings> {
-        reader.allow_shorthand();
         let location = Location::read(reader);
         let Some(program) = load_program(location, reader) else {
             reader.skip_remaining();
@@ -179,9 +178,7 @@ fn read_request(settings: &PythonSettings, reader: &mut dyn Reader) -> Option<Re
             unique: None,
         });
     };
-    if reader.has_positional_arguments() {
-        reader.expect_positional();
-    }
+
     let fields = operation.parameters.iter().filter_map(|&(name, has_default, hint)| {
         let help = "Parameter of the Python method";
         let value: Json = read_parameter(reader, name, help, Kind::Json(hint), has_default)?.take();

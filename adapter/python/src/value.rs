@@ -65,6 +65,32 @@ impl Value {
         }
     }
 
+    /// Returns the value for an `outputs` assertion. Bytes, large integers and keys other than strings become their text.
+    pub fn to_json(&self) -> serde_json::Value {
+        match self {
+            Value::None => serde_json::Value::Null,
+            Value::Bool(flag) => (*flag).into(),
+            Value::Int(number) => (*number).into(),
+            Value::Float(bits) => f64::from_bits(*bits).into(),
+            Value::Str(text) => text.as_str().into(),
+            Value::Long(_) | Value::Bytes(_) => self.to_string().into(),
+            Value::List(items) | Value::Tuple(items) => items.iter().map(Value::to_json).collect(),
+            Value::Set(items) | Value::FrozenSet(items) => {
+                items.iter().map(Value::to_json).collect()
+            }
+            Value::Dict(entries) => {
+                let name = |key: &Value| {
+                    if let Value::Str(text) = key {
+                        text.as_str().to_owned()
+                    } else {
+                        key.to_string()
+                    }
+                };
+                entries.iter().map(|(key, it)| (name(key), it.to_json())).collect()
+            }
+        }
+    }
+
     /// Hashes the types and the lengths of the containers, but no scalar.
     pub fn hash_shape(&self, hasher: &mut StableHasher) {
         let (tag, items): (u64, Vec<&Value>) = match self {

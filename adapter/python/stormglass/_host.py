@@ -187,10 +187,11 @@ class Host:
             return _printable(_state.fields(instance))
         try:
             summary = type(instance).summary(instance)
-            phase, detail = (summary, "") if isinstance(summary, str) else summary
+            phase, detail, items = (summary, "", ()) if isinstance(summary, str) else (*summary, ())[:3]
+            items = [_printable(str(item)) for item in items]
         except Exception as error:
-            phase, detail = "error", f"`summary` raised {error!r}"
-        return _encode([_printable(str(phase)), _printable(str(detail))])
+            phase, detail, items = "error", f"`summary` raised {error!r}", []
+        return _encode([_printable(str(phase)), _printable(str(detail)), items])
 
     def write(self, text: str) -> None:
         """Adds printed text to the trace, and shows it if a user watches."""

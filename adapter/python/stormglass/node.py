@@ -173,10 +173,10 @@ class Node:
     def leave(self) -> None:
         """Handles a graceful departure from the group. A crash calls nothing."""
 
-    def summary(self) -> str | tuple[str, str]:
+    def summary(self) -> str | tuple[str, str] | tuple[str, str, list[Any]]:
         """Returns a phase such as "leader", optionally with details such as "term 3", for the viewer and for tests.
 
-        It must not change the node.
+        A third value is a short list, such as the end of a log. The method must not change the node.
         """
         return ""
 

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use stormglass::multicast::EagerSettings;
+use stormglass::multicast::EagerMulticastSettings;
 use stormglass::testing::{Bounds, Check};
 
 use crate::common::{library_path, repository_root, run_combined, temp_dir};
@@ -116,7 +116,8 @@ fn counterexample_from_a_saved_run_is_a_regression_test() {
 #[test]
 fn check_explores_from_a_test() {
     let check = || {
-        let check = Check::new::<EagerSettings>(library_path("exhaustive/small-eager.ron"));
+        let check =
+            Check::new::<EagerMulticastSettings>(library_path("exhaustive/small-eager.ron"));
         check.exhaustive(Bounds { crashes: 1, ..Bounds::default() }).set("nodes", 3)
     };
     assert!(check().assert_passes().text.contains("PROVEN"));

@@ -76,7 +76,7 @@ impl Project {
         };
         let text = format!(
             r#"(name: "s", nodes: 2, protocol: Maelstrom(workload: UniqueIds, program: "./node", {settings}), faults: [{faults}],
-                workload: [(every: "1s", from: "1s", count: 3, node: 0, do: Generate)], expect: ["always unique_ids"])"#
+                workload: [(every: "1s", at: "1s", count: 3, node: 0, do: Generate)], expect: ["always unique_ids"])"#
         );
         self.write("s.ron", &text);
     }

@@ -167,8 +167,8 @@ fn a_plot_varies_the_size_parameter_and_reports_heartbeats() {
     let reply = Server::start(directory.path(), &text).call(
         "sweep",
         &text,
-        json!({ "protocols": ["IpMulticast"], "with_faults": false }),
+        json!({ "protocols": ["LazyMulticast"], "with_faults": false }),
     );
-    assert!(reply["result"]["charts"][0].to_string().contains("vs. k"), "{reply}");
-    assert_eq!(reply["result"]["periodic"], json!(["IpMulticast"]));
+    let chart = reply["result"][0].to_string();
+    assert!(chart.contains("vs. k") && chart.contains("background sends"), "{reply}");
 }

@@ -88,7 +88,7 @@ fn service_graph_shows_load_and_errors_within_a_window() {
             "api": (replicas: 2, on: {"get": [Call("db")]}, calls: {"db": [Timeout("20ms")]}),
             "db": (on: {"get": [Cpu("5ms")]}),
         },
-        workload: [(every: "100ms", from: "50ms", count: 20, do: Call("api"))],
+        workload: [(every: "100ms", at: "50ms", count: 20, do: Call("api"))],
         faults: [Crash(node: "db", at: "1s")], expect: ["calls > 0"], stop: (at: "2s", when: Never))"#;
     fs::write(dir.join("shop.ron"), scenario).expect("writing the file should succeed");
     run_successfully(dir, &["run", "shop.ron"]);

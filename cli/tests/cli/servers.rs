@@ -23,7 +23,7 @@ fn store(mode: &str, faults: &str) -> Project {
         "store.py",
         [mode, "client"],
         &format!(
-            r#"workload: [(every: "200ms", from: "200ms", until: "2s", node: 1, do: Broadcast), (at: "40s", node: 1, do: Read)],
+            r#"workload: [(every: "200ms", at: "200ms", until: "2s", node: 1, do: Broadcast), (at: "40s", node: 1, do: Read)],
         faults: [{faults}], expect: ["eventually convergence within 1s"], stop: (at: "41s", when: Never)"#
         ),
     )
@@ -318,7 +318,7 @@ fn a_server_that_does_not_recover_violates_liveness() {
         ("sleep(0)", r#"Crash(node: 0, at: "0.5s")"#, 3, "the last operation at client failed"),
         ("sleep(0)", r#"Kill(node: 0, at: "0.5s")"#, 1, "cause: on db, kill"),
     ] {
-        let workload = r#"workload: [(every: "200ms", from: "200ms", until: "5s", node: 1, do: Broadcast)], stop: (at: "6s", when: Never)"#;
+        let workload = r#"workload: [(every: "200ms", at: "200ms", until: "5s", node: 1, do: Broadcast)], stop: (at: "6s", when: Never)"#;
         let fields = format!(
             r#"{workload}, faults: [{faults}], expect: ["always valid_responses", "eventually availability within 1s"]"#
         );
@@ -409,7 +409,7 @@ fn an_operation_without_a_response_is_not_availability() {
     let project = Project::with_script("");
     project.write("s.ron", r##"(name: "s", nodes: 2, protocol: Servers(workload: GSet, servers: {"db": (command: "sleep 99")},
             client: r#"read line; echo '{"type": "add_ok", "in_reply_to": 1}'; sleep 99"#), expect: ["eventually availability within 1s"],
-            workload: [(clients: 1, from: "1s", until: "2s", node: 1, do: Broadcast)], stop: (at: "4s", when: Never))"##);
+            workload: [(clients: 1, at: "1s", until: "2s", node: 1, do: Broadcast)], stop: (at: "4s", when: Never))"##);
     project.expect("run s.ron", 3, &["has had no response since"]);
 }
 
@@ -419,7 +419,7 @@ fn a_search_with_only_safety_assertions_does_not_tolerate_an_outage() {
     if !has_namespaces() {
         return;
     }
-    let fields = r#"workload: [(every: "200ms", from: "200ms", until: "2s", node: 1, do: Broadcast), (every: "1s", from: "3s", count: 2, node: 1, do: Read)],
+    let fields = r#"workload: [(every: "200ms", at: "200ms", until: "2s", node: 1, do: Broadcast), (every: "1s", at: "3s", count: 2, node: 1, do: Read)],
         expect: ["always no_creation"], stop: (at: "5s", when: Never)"#;
     for (restart, code, text) in
         [("sleep(99)", 3, "ended before the system had recovered"), ("sleep(0)", 0, "PASS")]
@@ -452,7 +452,7 @@ fn random_faults_reach_the_startup_and_the_clients_and_grow_with_the_window() {
 
     let window = |from, until| {
         format!(
-            r#"workload: [(every: "1min", from: "{from}s", until: "{until}s", node: 1, do: Broadcast)], stop: (at: "99s", when: Never)"#
+            r#"workload: [(every: "1min", at: "{from}s", until: "{until}s", node: 1, do: Broadcast)], stop: (at: "99s", when: Never)"#
         )
     };
     for (server, fields, code) in [

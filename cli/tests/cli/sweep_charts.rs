@@ -111,11 +111,8 @@ fn every_plotted_value_follows_from_the_csv_file() {
         if by.is_none() {
             assert!(read(dir.join("plot.svg")) == read(dir.join("sweep.svg")));
             assert_eq!(
-                panels[0].notes[..2],
-                [
-                    "Requests per run: 1 for BestEffortMulticast and PushGossip; 2 for EagerMulticast.",
-                    "Link overhead, not included: 100% on Reliable links for BestEffortMulticast and EagerMulticast; 0% on FairLoss links for PushGossip.",
-                ]
+                panels[0].notes,
+                ["Excludes link overhead (0% to 100% on Reliable or FairLoss links)."]
             );
         }
     }
@@ -236,4 +233,35 @@ fn units_do_not_depend_on_names() {
             assert!(panels[0].y.label.contains(service), "{}", panels[0].y.label);
         }
     }
+}
+
+/// The larger runs exceed the share of one job, and the largest ones exceed the whole budget.
+#[test]
+fn jobs_share_the_memory_limit_without_changing_a_row() {
+    let scenario = r#"(name: "a", nodes: 4, protocol: EagerMulticast, links: Assumed(Reliable), network: (latency: Uniform(1ms, 5ms)),
+        workload: (at: 1ms, node: 0, do: Multicast("x")), stop: (memory: 1MiB), sweep: (vary: {"nodes": [4, 32, 64, 96, 256]}, seeds: 3))"#;
+    let [one, many] = ["1", "8"].map(|jobs| {
+        let dir = temp_dir();
+        fs::write(dir.path().join("a.ron"), scenario).unwrap();
+        run_combined(dir.path(), &["sweep", "a.ron", "-j", jobs]);
+        read(latest(&dir.path().join("runs")).join("runs.csv"))
+    });
+    assert_eq!(one, many);
+    assert_eq!(one.matches("Memory").count(), 3);
+}
+
+#[test]
+fn inspection_commands_run_a_scenario_first() {
+    let dir = temp_dir();
+    let scenario = r#"(name: "a", nodes: 3, protocol: LazyMulticast, workload: (at: 1ms, node: 0, do: Multicast("x")), stop: (at: 3s), trace: Off)"#;
+    fs::write(dir.path().join("a.ron"), scenario).unwrap();
+    let run = |command| run_combined(dir.path(), &[command, "a.ron"]).0;
+    assert!(run("trace").contains("deliver"));
+    assert!(run("view").contains("view.html"));
+    run("plot");
+    let chart = read(dir.path().join("plot.svg"));
+    assert!(
+        chart.contains("messages per request vs. nodes")
+            && chart.contains("background sends vs. nodes")
+    );
 }

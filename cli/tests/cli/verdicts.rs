@@ -580,7 +580,7 @@ fn explanations_show_the_decisive_step() {
             "1",
             "n0  timer end of period → marks process_detected",
         ),
-        ("flapping", "no-retransmission", "289", "flapping (300ms down"),
+        ("flapping", "no-retransmission", "289", "for 300ms, every 400ms"),
         ("quorum-register", "majority-down", "669", "that run diverges at"),
         ("snapshot", "uncommitted", "25", "n0  request Compact"),
     ] {

@@ -30,7 +30,7 @@ pub struct ChartArgs {
     /// Use linear axes
     #[arg(long, group = "scales")]
     pub linear: bool,
-    /// Fit a power law [default if both axes are logarithmic]
+    /// Fit a power law, and print its exponent
     #[arg(long)]
     pub fit: bool,
     /// Plot the cumulative distribution of the metric over seeds

@@ -157,8 +157,12 @@ fn format_protocols(registry: &Registry, reference: &Reference, layout: TableLay
     if !layout.wrap {
         let rows = rows
             .map(|[name, description, links, messages, _]| [name, description, links, messages]);
-        let text = layout.render(["NAME", "DESCRIPTION", "LINKS", "MESSAGES"], rows);
-        let hint = "`stormglass explain NAME` shows the parameters of one protocol. Add `-v` to list them for all protocols.";
+        let families = registry.entries().iter().map(|entry| entry.family);
+        let text = layout.render_groups(
+            ["NAME", "DESCRIPTION", "LINKS", "MESSAGES"],
+            families.zip(rows).collect(),
+        );
+        let hint = "`stormglass explain NAME` shows the parameters of one protocol. `stormglass list protocols -v` shows them all.";
         return format!("{text}\n{hint}\n");
     }
     let header = ["NAME", "DESCRIPTION", "LINKS", "MESSAGES (no faults)", "SOURCE"];
@@ -170,14 +174,32 @@ fn format_protocols(registry: &Registry, reference: &Reference, layout: TableLay
     text
 }
 
+/// The first fault of each family, in the order of their declarations.
+const FAULT_FAMILIES: [(&str, &str); 5] = [
+    ("Crash", "Processes"),
+    ("SlowDisk", "Disks"),
+    ("Skew", "Clocks"),
+    ("Partition", "Network"),
+    ("Chaos", "Random faults"),
+];
+
 /// Lists the kinds of fault. In verbose mode, also describes their fields.
 fn format_faults(reference: &Reference, layout: TableLayout) -> String {
-    let mut text = layout.render(["NAME", "DESCRIPTION", "STARTS", "ENDS"], reference.fault_rows());
+    let header = ["NAME", "DESCRIPTION", "STARTS", "ENDS"];
     if layout.wrap {
-        text.push('\n');
-        text.push_str(&reference.describe_faults());
+        return format!(
+            "{}\n{}",
+            layout.render(header, reference.fault_rows()),
+            reference.describe_faults()
+        );
     }
-    text
+    let mut family = "";
+    let rows = reference.fault_rows().map(|row| {
+        family =
+            FAULT_FAMILIES.iter().find(|(first, _)| *first == row[0]).map_or(family, |it| it.1);
+        (family, row)
+    });
+    layout.render_groups(header, rows.collect())
 }
 
 fn format_properties(registry: &Registry, layout: TableLayout) -> String {
@@ -192,7 +214,17 @@ fn format_properties(registry: &Registry, layout: TableLayout) -> String {
     };
     let rows = listings.iter().map(row);
     if !layout.wrap {
-        return layout.render(["NAME", "OPERATOR", "LABEL", "DEFINITION"], rows);
+        let mut families: Vec<&str> = registry.entries().iter().map(|entry| entry.family).collect();
+        families.dedup();
+        let is_common = |it: &PropertyListing| it.families.len() > 3;
+        let mut grouped: Vec<_> =
+            listings.iter().filter(|it| is_common(it)).map(|it| ("General", row(it))).collect();
+        for family in families {
+            let members =
+                listings.iter().filter(|it| !is_common(it) && it.families.contains(&family));
+            grouped.extend(members.map(|it| (family, row(it))));
+        }
+        return layout.render_groups(["NAME", "OPERATOR", "LABEL", "DEFINITION"], grouped);
     }
     let with_protocols =
         rows.zip(&listings).map(|([name, operator, labels, definition], property)| {
@@ -232,6 +264,25 @@ impl TableLayout {
             let header = header.map(str::to_owned);
             self.render_truncated(&once(header).chain(rows).collect::<Vec<_>>())
         }
+    }
+
+    /// Formats a table with one line per row, and a heading before each run of rows that have the same one.
+    fn render_groups<const N: usize>(
+        self,
+        header: [&str; N],
+        rows: Vec<(&str, [String; N])>,
+    ) -> String {
+        let (headings, rows): (Vec<&str>, Vec<_>) = rows.into_iter().unzip();
+        let table =
+            TableLayout { width: self.width.saturating_sub(2), wrap: false }.render(header, rows);
+        let (mut text, mut current) = (String::new(), "");
+        for (heading, line) in once("").chain(headings).zip(table.lines()) {
+            if std::mem::replace(&mut current, heading) != heading {
+                text.push_str(&format!("\n{heading}\n"));
+            }
+            text.push_str(&format!("  {line}\n"));
+        }
+        text
     }
 
     fn render_wrapped<const N: usize>(

@@ -1,4 +1,4 @@
-//! `stormglass lsp`: diagnostics, completion and hover help for editors.
+//! `stormglass lsp`: diagnostics, quick fixes, completion and hover help for editors.
 //!
 //! Source: the Language Server Protocol, version 3.17. The server reads scenarios, but never runs them.
 
@@ -53,10 +53,11 @@ impl Server<'_> {
         let result = match method.as_str() {
             "initialize" => Some(json!({
                 "serverInfo": { "name": "stormglass", "version": env!("CARGO_PKG_VERSION") },
-                "capabilities": { "textDocumentSync": SYNC_FULL_TEXT, "hoverProvider": true, "completionProvider": {} },
+                "capabilities": { "textDocumentSync": SYNC_FULL_TEXT, "hoverProvider": true, "completionProvider": {}, "codeActionProvider": true },
             })),
             "textDocument/completion" => self.complete(&params),
             "textDocument/hover" => self.hover(&params),
+            "textDocument/codeAction" => self.quick_fixes(&params),
             "shutdown" => None,
             _ => {
                 return Response::new_err(
@@ -86,14 +87,17 @@ impl Server<'_> {
             Some(text) => self.documents.insert(uri.to_owned(), text.to_owned()),
             None => self.documents.remove(uri),
         };
-        let diagnostics = text.map(|text| self.diagnostics(uri, text)).unwrap_or_default();
+        let diagnostics = Vec::from_iter(
+            text.into_iter().flat_map(|text| self.diagnostics(uri, text)).map(|it| it.0),
+        );
         Some(Notification::new(
             "textDocument/publishDiagnostics".to_owned(),
             json!({ "uri": uri, "diagnostics": diagnostics }),
         ))
     }
 
-    fn diagnostics(&self, uri: &str, text: &str) -> Vec<Value> {
+    /// Returns each diagnostic, and the action that applies its suggested fix.
+    fn diagnostics(&self, uri: &str, text: &str) -> Vec<(Value, Option<Value>)> {
         // Data files are relative to the scenario. On Windows, the path starts after the slash in `file:///c:/`.
         let path = uri
             .strip_prefix(if cfg!(windows) { "file:///" } else { "file://" })
@@ -102,14 +106,30 @@ impl Server<'_> {
         let file = sources.add(percent_decode_str(path).decode_utf8_lossy(), text);
         let diagnostics = validate(&sources, file, &Overrides::default(), self.registry.entries());
         diagnostics.into_iter().map(|it| {
-json!({
+            let diagnostic = json!({
                     "range": to_range(sources.text(file), if it.span.source == file { it.span.range() } else { 0..0 }),
                     "severity": if it.severity == Severity::Error { SEVERITY_ERROR } else { SEVERITY_WARNING },
                     "code": it.code.to_string(),
                     "source": "stormglass",
                     "message": it.message(),
-                })
-}).collect()
+            });
+            let fix = it.help.filter(|(_, edits)| it.span.source == file && !edits.is_empty()).map(|(help, edits)| {
+                let edits = Value::from_iter(edits.into_iter().map(|(range, new)| json!({ "range": to_range(sources.text(file), range), "newText": new })));
+                json!({ "title": help, "kind": "quickfix", "diagnostics": [diagnostic], "edit": { "changes": { uri: edits } } })
+            });
+            (diagnostic, fix)
+        }).collect()
+    }
+
+    /// Returns the fixes of the diagnostics on the requested lines.
+    fn quick_fixes(&self, params: &Value) -> Option<Value> {
+        let uri = params["textDocument"]["uri"].as_str()?;
+        let line = |owner: &Value, end: &str| owner["range"][end]["line"].as_u64();
+        let diagnostics = self.diagnostics(uri, self.documents.get(uri)?).into_iter();
+        let selected = diagnostics.filter(|(it, _)| {
+            line(it, "start") <= line(params, "end") && line(params, "start") <= line(it, "end")
+        });
+        Some(selected.filter_map(|(_, fix)| fix).collect())
     }
 
     fn complete(&self, params: &Value) -> Option<Value> {

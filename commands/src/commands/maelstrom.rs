@@ -421,8 +421,8 @@ impl MaelstromArgs {
             _ => (recovered, recovered + 6),
         };
         jobs.push(match workload.has_keys() {
-true => format!(r#"(clients: "{nodes}", think: "2ms", from: "{from}s", until: "{stop}s", node: All, do: FinalRead)"#),
-false => format!(r#"(every: "5s", from: "{from}s", count: 20, node: All, do: Read)"#),
+true => format!(r#"(clients: "{nodes}", think: "2ms", at: "{from}s", until: "{stop}s", node: All, do: FinalRead)"#),
+false => format!(r#"(every: "5s", at: "{from}s", count: 20, node: All, do: Read)"#),
 });
         (jobs, stop)
     }
@@ -440,7 +440,7 @@ false => format!(r#"(every: "5s", from: "{from}s", count: 20, node: All, do: Rea
         let mut faults = Vec::new();
         for cycle in 0..(self.time_limit * 500 / interval).min(1_000) {
             let start = format!(
-                r#"between: ("{}", "{}")"#,
+                r#"at: Uniform("{}", "{}")"#,
                 time(2 * cycle * interval),
                 time((2 * cycle + 1) * interval)
             );

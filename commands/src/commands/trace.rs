@@ -27,7 +27,7 @@ const LEGEND_NODES: usize = 100;
 /// Arguments of `stormglass trace`.
 #[derive(Clone, Debug, Args)]
 pub struct TraceArgs {
-    /// A run directory, a trace file, or `latest`
+    /// A scenario to run, a run directory, a trace file, or `latest`
     #[arg(default_value = "latest")]
     pub run: String,
     #[command(flatten)]

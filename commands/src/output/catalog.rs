@@ -9,7 +9,7 @@ use scenarios::registry::Registry;
 
 use crate::output::reference::Reference;
 
-/// Describes one protocol: its layers, operations, marks and parameters.
+/// Describes one protocol: its layers, operations, properties, metrics, marks and parameters.
 pub fn describe_protocol(entry: &RegistryEntry, reference: &Reference) -> String {
     let info = entry.info;
     let path = format!("scenario.protocol.{}", info.name);
@@ -25,6 +25,10 @@ pub fn describe_protocol(entry: &RegistryEntry, reference: &Reference) -> String
         .iter()
         .map(|mark| format!("  marks      {}: {}\n", mark.name, mark.description))
         .collect();
+    let metrics = match &Vec::from_iter(entry.metrics.iter().map(|it| it.name))[..] {
+        [] => String::new(),
+        names => format!("  metrics    {}\n", names.join(", ")),
+    };
     let source = match info.source {
         "" => String::new(),
         source => format!("   ({source})"),
@@ -34,10 +38,11 @@ pub fn describe_protocol(entry: &RegistryEntry, reference: &Reference) -> String
         layers => format!("  layers     {}\n", layers.join(" over ")),
     };
     format!(
-        "{signature}: {}{source}\n{layers}  faults     {}\n  operations {}\n{marks}{}",
+        "{signature}: {}{source}\n{layers}  faults     {}\n  operations {}\n  properties {}\n{metrics}{marks}{}",
         info.description,
         entry.info.fault_model.name(),
         operations.join(", "),
+        Vec::from_iter(entry.properties.iter().map(|it| it.name)).join(", "),
         reference.format_arguments(&path),
     )
 }
@@ -50,6 +55,8 @@ pub struct PropertyListing {
     pub labels: Vec<&'static str>,
     /// Names of the protocols that offer the property.
     pub protocols: Vec<&'static str>,
+    /// The families of those protocols.
+    pub families: Vec<&'static str>,
 }
 
 impl PropertyListing {
@@ -71,13 +78,16 @@ pub fn property_listings(registry: &Registry) -> Vec<PropertyListing> {
             properties.push(confidentiality::INFO);
         }
         for info in properties {
-            let property = listings
-                .entry((info.name, info.description))
-                .or_insert_with(|| PropertyListing { info, labels: vec![], protocols: vec![] });
+            let property = listings.entry((info.name, info.description)).or_insert_with(|| {
+                PropertyListing { info, labels: vec![], protocols: vec![], families: vec![] }
+            });
             if !info.number.is_empty() && !property.labels.contains(&info.number) {
                 property.labels.push(info.number);
             }
             property.protocols.push(entry.info.name);
+            if !property.families.contains(&entry.family) {
+                property.families.push(entry.family);
+            }
         }
     }
     listings.into_values().collect()

@@ -12,7 +12,8 @@ use scenarios::storage::OutputPath;
 /// Pixels per chart unit in a PNG, for high-density screens and print.
 pub const PNG_SCALE: u32 = 2;
 
-/// Writes charts below each other, in the format that the file extension selects.
+/// Writes charts below each other, in the format that the file extension selects. Prints the notes that
+/// their captions omit.
 pub fn write_charts(
     out: Console,
     charts: &[Chart],
@@ -20,6 +21,9 @@ pub fn write_charts(
     path: &OutputPath,
     force: bool,
 ) -> Result<(), Error> {
+    for note in charts.iter().flat_map(Chart::omitted_notes) {
+        out.note(format_args!("note: {note}"));
+    }
     let theme = theme(dark);
     let bytes = if is_png(path) {
         viz::png_of_panels(charts, theme, PNG_SCALE)

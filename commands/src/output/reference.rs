@@ -11,7 +11,7 @@ const WIDTH: usize = 100;
 const MAX_OPTIONS_WITH_SIGNATURES: usize = 6;
 
 /// Fields that set the start and end of any fault.
-const COMMON_FAULT_FIELDS: [&str; 5] = ["at", "between", "when", "until", "for"];
+const COMMON_FAULT_FIELDS: [&str; 6] = ["at", "when", "until", "for", "every", "count"];
 
 /// An index of all scenario fields.
 pub struct Reference {
@@ -119,7 +119,7 @@ impl Reference {
         let arguments: Vec<String> = self
             .children(&format!("{path}.{option}"))
             .map(|doc| match last_segment(&doc.path) {
-                name if doc.positional => name.to_owned(),
+                name if doc.omits_name => name.to_owned(),
                 name => format!("{name}: .."),
             })
             .collect();
@@ -253,7 +253,7 @@ impl Reference {
             let example = self.example("scenario.faults", name).unwrap_or_default();
             text.push_str(&format!("  example   {example}\n\n"));
         }
-        text.push_str("Start and end of a fault:\n");
+        text.push_str("Start, end and repetition of a fault:\n");
         for (name, path) in [("a crash", "Crash"), ("a partition", "Partition")] {
             let common = COMMON_FAULT_FIELDS.into_iter().filter_map(|field| {
                 let doc = self.get(&format!("scenario.faults.{path}.{field}"))?;
@@ -277,12 +277,17 @@ impl Reference {
                 FaultStart::AtTime => "at a time",
                 FaultStart::Simultaneous => "on a trigger, all nodes together",
                 FaultStart::OptionalTrigger => "from the start or on a trigger",
+                FaultStart::OptionalTime => "from the start or at a time",
                 FaultStart::AtStart => "from the start",
             };
             let end_condition = match info.end {
                 FaultEnd::Never => "never",
-                FaultEnd::Required => "until, for",
-                FaultEnd::Optional | FaultEnd::Restart | FaultEnd::Heal => "never, until, for",
+                FaultEnd::Instant => "immediately; can repeat",
+                FaultEnd::Window => "never, until, for",
+                FaultEnd::Required => "until, for; can repeat",
+                FaultEnd::Optional | FaultEnd::Restart | FaultEnd::Heal => {
+                    "never, until, for; can repeat"
+                }
             };
             let description = self.option_description("scenario.faults", name);
             [name, description, start_condition, end_condition].map(str::to_owned)
@@ -385,19 +390,7 @@ impl Reference {
                 last.truncate(last.len() - 2);
                 last.push(';');
             }
-            None => {
-                let inside: Vec<&str> = self
-                    .children(&doc.path)
-                    .filter(|inner| inner.positional)
-                    .map(|inner| last_segment(&inner.path))
-                    .collect();
-                match doc.kind.as_str() {
-                    "struct" if !inside.is_empty() => {
-                        pieces.push(format!("({});", inside.join(", ")))
-                    }
-                    kind => pieces.push(format!("{kind};")),
-                }
-            }
+            None => pieces.push(format!("{};", doc.kind)),
         }
         if options_prefix(doc) != "one of" && !doc.options.is_empty() {
             pieces.insert(0, options_prefix(doc).to_owned());

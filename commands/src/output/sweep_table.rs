@@ -3,6 +3,7 @@
 use comfy_table::{CellAlignment, ContentArrangement, Table, presets};
 use engine::sim::StopReason;
 use kernel::summary::pluralize;
+use scenarios::metrics::BACKGROUND_SENDS;
 use scenarios::sweep::{
     LINK_OVERHEAD, RunRow, SweepAssertionResult, SweepDescription, SweepPoint, SweepVerdict,
     UnmetAssertion, VerdictCounts, group_by_point,
@@ -55,7 +56,13 @@ pub fn format_table(description: &SweepDescription, rows: &[RunRow], out: Consol
 
     let mean = |point: &SweepPoint<'_>, column: &str| Mean::from_samples(&point.numbers(column));
     let has_values = |column: &str| points.iter().any(|point| !point.numbers(column).is_empty());
-    let first = [description.cost.as_str(), LINK_OVERHEAD];
+    let has_background = description.cost != "messages"
+        && points.iter().any(|it| it.numbers(BACKGROUND_SENDS).iter().any(|sends| *sends > 0.0));
+    let first = [
+        description.cost.as_str(),
+        LINK_OVERHEAD,
+        if has_background { BACKGROUND_SENDS } else { "" },
+    ];
     let others = description.reported.iter().map(String::as_str).filter(|it| !first.contains(it));
     for name in first.into_iter().chain(others).filter(|name| has_values(name)) {
         let Some(column) = description.column(name) else {

@@ -9,7 +9,6 @@ use viz::results::{Results, ResultsError};
 use crate::build_id::build_id;
 use crate::error::Error;
 use crate::output::console::Console;
-use crate::shell::program_name;
 
 /// Returns the directory that an argument names, which can be the word `latest`.
 pub fn results_dir(root: &Path, name: &str) -> PathBuf {
@@ -34,8 +33,7 @@ pub fn read_results(out: Console, root: &Path, names: &[String]) -> Result<Vec<R
         let dir = results_dir(root, name);
         if dir.is_file() {
             return Err(Error::usage(format!(
-                "{name} is a file; expected the result directory of `{} sweep {name}`",
-                program_name()
+                "{name} is a file; expected a scenario or the result directory of a sweep"
             )));
         }
         let results = Results::read(&dir)?;

@@ -100,7 +100,14 @@ impl Backend<'_> {
                 sources.text(file),
                 if it.span.source == file { it.span.range() } else { 0..0 },
             );
-            json!({ "from": from, "to": to, "severity": if it.severity == Severity::Error { "error" } else { "warning" }, "message": it.message() })
+            let edits =
+                it.help.iter().filter(|_| it.span.source == file).flat_map(|(_, edits)| edits).map(
+                    |(range, insert)| {
+                        let [from, to] = to_utf16(sources.text(file), range.clone());
+                        json!({ "from": from, "to": to, "insert": insert })
+                    },
+                );
+            json!({ "from": from, "to": to, "edits": Value::from_iter(edits), "severity": if it.severity == Severity::Error { "error" } else { "warning" }, "message": it.message() })
         };
         json!({
          "diagnostics": Value::from_iter(result.diagnostics.iter().map(describe)),
@@ -130,6 +137,7 @@ impl Backend<'_> {
          "params": Value::from_iter(params),
          "protocol": document.source_of(&["protocol"]),
          "protocols": Vec::from_iter(protocols),
+            "are_links_assumed": scenario.links.is_assumed(),
          "operation": document.source_of(&["workload", "0", "do"]).or(own.operation_names().next().map(str::to_owned)),
         })
     }

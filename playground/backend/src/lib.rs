@@ -35,6 +35,9 @@ const FEATURED: [&str; 9] = [
     "retry-storm",
 ];
 
+/// The directories of the library that hold inputs for searches and sweeps. A single run of those shows little.
+const FIXTURES: [&str; 4] = ["chaos", "exhaustive", "published", "sweeps"];
+
 /// The result of a request, or a message for the user.
 type Outcome<T = Value> = Result<T, String>;
 
@@ -151,7 +154,8 @@ impl<'a> Backend<'a> {
         let featured = FEATURED.iter().filter_map(|name| {
             Some(("start here", files.clone().find(|it| it.matches_name(name))?))
         });
-        let entries = featured.chain(files.clone().map(|it| (it.directory(), it)));
+        let others = files.clone().map(|it| (it.directory(), it));
+        let entries = featured.chain(others.filter(|(topic, _)| !FIXTURES.contains(topic)));
         entries
             .filter_map(|(topic, it)| {
                 Some(

@@ -2,9 +2,9 @@
 
 use kernel::time::SimTime;
 use scenarios::format::{AssertionKind, Scenario};
-use scenarios::run::{self, Playback, StateChange, StatusChange, partition_layouts};
+use scenarios::run::{self, Playback, StatusChange, partition_layouts};
 use serde_json::Value;
-use viz::view::{AssertionStatusChange, MetricSeries, StateSnapshot, ViewerPartition, ViewerRun};
+use viz::view::{AssertionStatusChange, MetricSeries, ViewerPartition, ViewerRun};
 
 use crate::time_series::time_series;
 
@@ -46,11 +46,6 @@ impl LoadedRun {
             assertion: status_change.assertion.clone(),
             status: status_change.status.as_str(),
         };
-        let state = |change: &'_ StateChange| StateSnapshot {
-            event: change.event,
-            node: change.node,
-            text: change.text.clone(),
-        };
         let layouts = self.scenario.as_ref().map(partition_layouts).unwrap_or_default();
         let partition = |partition: &'_ run::PartitionLayout| ViewerPartition {
             fault: partition.fault,
@@ -61,7 +56,8 @@ impl LoadedRun {
             result: &self.result,
             trace,
             status_changes: statuses.iter().map(status_change).collect(),
-            states: states.iter().map(state).collect(),
+            states,
+            states_end: self.playback.states_end,
             partitions: layouts.iter().map(partition).collect(),
             metrics: series.to_vec(),
             summaries: &self.playback.summaries,

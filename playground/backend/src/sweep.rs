@@ -2,9 +2,7 @@
 
 use std::ops::ControlFlow;
 
-use engine::sim::StopReason;
-use scenarios::format::{Overrides, RequestSchedule, Sources, StopWhen};
-use scenarios::run::{RunOptions, run};
+use scenarios::format::{Overrides, Sources};
 use scenarios::sweep::{self, Plan};
 use serde_json::json;
 use viz::Theme;
@@ -58,21 +56,7 @@ impl Backend<'_> {
         }
         let panels = charts(&results, &ChartSpec::default()).map_err(|it| it.to_string())?;
         let charts = [Theme::Light, Theme::Dark].map(|theme| viz::svg_of_panels(&panels, theme));
-        let periodic =
-            Vec::from_iter(documents.flatten().filter_map(|it| self.name_if_periodic(&it)));
-        Ok(json!({ "charts": charts, "periodic": periodic }))
-    }
-
-    /// Returns the name of the document's protocol if it remains active without further requests.
-    fn name_if_periodic(&self, document: &Document) -> Option<&'static str> {
-        let (_, mut idle) = self.load_to_vary(document).ok()?;
-        idle.workload.first()?;
-        idle.workload.retain(|it| matches!(it.schedule, RequestSchedule::Once { .. }));
-        idle.faults.clear();
-        idle.stop.when = StopWhen::Quiescent;
-        let run = run(&idle, RunOptions::default());
-        (run.stop_reason != StopReason::Quiescent && run.metrics.counters.messages > 0)
-            .then_some(idle.protocol.entry.info.name)
+        Ok(json!(charts))
     }
 
     fn plan(&self, document: &Document, first: u32, with_faults: bool) -> Outcome<(Sources, Plan)> {

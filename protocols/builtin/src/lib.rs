@@ -21,82 +21,91 @@ fn registry() -> Registry {
     let registry = Registry::new();
     #[cfg(feature = "multicast")]
     let registry = registry
-        .with::<multicast::BestEffortSettings>()
-        .with::<multicast::clocked::ClockedSettings>()
-        .with::<multicast::EagerSettings>()
-        .with::<multicast::LazySettings>()
-        .with::<multicast::MajorityAckSettings>()
-        .with::<multicast::AllAckSettings>()
-        .with::<multicast::ip::Settings>()
+        .with::<multicast::BestEffortMulticastSettings>()
+        .with::<multicast::clocked::ClockedMulticastSettings>()
+        .with::<multicast::EagerMulticastSettings>()
+        .with::<multicast::LazyMulticastSettings>()
+        .with::<multicast::UniformMajorityAckSettings>()
+        .with::<multicast::UniformAllAckSettings>()
+        .with::<multicast::ip::IpMulticastSettings>()
         .with::<multicast::group::ProcessGroupSettings>()
-        .with::<multicast::order::FifoSettings>()
-        .with::<multicast::order::CausalWaitingSettings>()
-        .with::<multicast::order::CausalPastSettings>()
-        .with::<multicast::order::SequencerSettings>()
-        .with::<multicast::order::IsisSettings>()
-        .with::<multicast::order::LamportOrderSettings>()
-        .with::<multicast::EchoSettings>()
+        .with::<multicast::order::FifoMulticastSettings>()
+        .with::<multicast::order::CausalMulticastSettings>()
+        .with::<multicast::order::CausalPastMulticastSettings>()
+        .with::<multicast::order::SequencerMulticastSettings>()
+        .with::<multicast::order::IsisMulticastSettings>()
+        .with::<multicast::order::LamportMulticastSettings>()
+        .with::<multicast::AuthenticatedEchoSettings>()
         .with::<multicast::SignedEchoSettings>()
-        .with::<multicast::DoubleEchoSettings>();
+        .with::<multicast::BrachaSettings>()
+        .in_family("Multicast");
     #[cfg(feature = "gossip")]
     let registry = registry
-        .with::<gossip::PushSettings>()
-        .with::<gossip::RumorMongeringSpec>()
-        .with::<gossip::AntiEntropySpec>()
-        .with::<gossip::EagerSettings>()
-        .with::<gossip::LazySettings>()
+        .with::<gossip::PushGossipSettings>()
+        .with::<gossip::RumorMongeringSettings>()
+        .with::<gossip::AntiEntropySettings>()
+        .with::<gossip::EagerProbabilisticSettings>()
+        .with::<gossip::LazyProbabilisticSettings>()
         .with::<gossip::LazyPushSettings>()
-        .with::<gossip::swim::Settings>();
+        .with::<gossip::swim::SwimSettings>()
+        .in_family("Gossip and membership");
     let registry = registry
         .with::<base::standalone_links::FairLossLink>()
         .with::<base::standalone_links::StubbornLink>()
         .with::<base::standalone_links::ReliableLink>()
         .with::<base::standalone_links::LoggedLink>()
         .with::<base::standalone_links::FifoLink>()
-        .with::<base::standalone_links::AuthenticatedLink>();
+        .with::<base::standalone_links::AuthenticatedLink>()
+        .in_family("Links");
     #[cfg(feature = "detectors")]
     let registry = registry
-        .with::<detectors::PerfectSettings>()
-        .with::<detectors::IncreasingTimeoutSettings>()
-        .with::<detectors::HeartbeatSettings>()
-        .with::<detectors::PhiAccrualSpec>();
+        .with::<detectors::PerfectDetectorSettings>()
+        .with::<detectors::EventuallyPerfectDetectorSettings>()
+        .with::<detectors::HeartbeatDetectorSettings>()
+        .with::<detectors::PhiAccrualDetectorSettings>()
+        .in_family("Failure detectors");
     #[cfg(feature = "consensus")]
     let registry = registry
         .with::<consensus::PaxosSettings>()
         .with::<consensus::BenOrSettings>()
-        .with::<consensus::atomic_commit::TwoPhaseSettings>()
-        .with::<consensus::atomic_commit::ThreePhaseSettings>()
-        .with::<consensus::raft::RaftSpec>()
-        .with::<consensus::pbft::PbftSpec>();
+        .with::<consensus::atomic_commit::TwoPhaseCommitSettings>()
+        .with::<consensus::atomic_commit::ThreePhaseCommitSettings>()
+        .with::<consensus::raft::RaftSettings>()
+        .with::<consensus::pbft::PbftSettings>()
+        .in_family("Consensus");
     #[cfg(feature = "replication")]
     let registry = registry
         .with::<replication::LastWriterWinsSettings>()
-        .with::<replication::QuorumSettings>()
+        .with::<replication::QuorumRegisterSettings>()
         .with::<replication::crdt::CrdtSettings>()
-        .with::<replication::shared_memory::IvySettings>();
+        .with::<replication::shared_memory::IvySettings>()
+        .in_family("Replication");
     #[cfg(feature = "coordination")]
     let registry = registry
         .with::<coordination::snapshot::ChandyLamportSettings>()
         .with::<coordination::clock_sync::CristianSettings>()
-        .with::<coordination::lease::Settings>()
+        .with::<coordination::lease::LeaseManagerSettings>()
         .with::<coordination::exclusion::CentralServerSettings>()
         .with::<coordination::exclusion::TokenRingSettings>()
         .with::<coordination::exclusion::LamportExclusionSettings>()
         .with::<coordination::exclusion::RicartAgrawalaSettings>()
-        .with::<coordination::exclusion::MaekawaSettings>();
+        .with::<coordination::exclusion::MaekawaSettings>()
+        .in_family("Coordination");
     #[cfg(feature = "rpc")]
     let registry = registry
         .with::<rpc::RetryRpcSettings>()
         .with::<rpc::services::ServicesSettings>()
-        .with::<rpc::ReplicatedServiceSettings>();
+        .with::<rpc::ReplicatedServiceSettings>()
+        .in_family("RPC and services");
     #[cfg(feature = "messaging")]
     let registry = registry
-        .with::<messaging::queue::QueueSpec>()
+        .with::<messaging::queue::QueueSettings>()
         .with::<messaging::partitioned_log::PartitionedLogSettings>()
-        .with::<messaging::partitioned_log::in_sync::InSyncSettings>()
+        .with::<messaging::partitioned_log::in_sync::InSyncReplicasSettings>()
         .with::<messaging::partitioned_log::QuorumLogSettings>()
         .with::<messaging::publish_subscribe::TopicsSettings>()
-        .with::<messaging::saga::SagaSettings>();
+        .with::<messaging::saga::SagaSettings>()
+        .in_family("Messaging");
     registry
 }
 
@@ -109,6 +118,7 @@ pub fn external_registry() -> Registry {
         .with::<external::maelstrom::MaelstromSettings>()
         .with::<external::ServersSettings>()
         .with_selector::<python::Python<python::OpenPort>>(python_ports::select)
+        .in_family("Your own programs")
         .with_cleanup(python::stop_interpreters)
 }
 

@@ -31,7 +31,7 @@ use crate::{Bit, Consensus, Decide, Propose, Randomized};
     coin_tossed = "a node saw no majority and flipped a coin",
     consensus_message_rejected = "a node received an unexpected message"
 )]
-pub struct Settings {
+pub struct BenOrSettings {
     /// Number of crashes to tolerate; a node waits for n-f messages. Default: the largest f with n > 2*f.
     #[setting(name = "f", range = 0..=MAX_COUNT)]
     pub max_faulty: Option<u32>,
@@ -39,7 +39,7 @@ pub struct Settings {
     pub bug: Option<Bug>,
 }
 
-impl Settings {
+impl BenOrSettings {
     /// Returns the number of crashes to tolerate in a cluster of `nodes` nodes.
     #[must_use]
     pub fn max_faulty(&self, nodes: u32) -> u32 {
@@ -107,7 +107,7 @@ const MAX_ROUNDS_AHEAD: u32 = 10_000;
 /// * `consensus_message_rejected`: the process dropped an invalid message.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct BenOr<Q> {
-    settings: Settings,
+    settings: BenOrSettings,
     status: Status,
     /// The number of the current round. While the process is idle, this is the number of the next round.
     round: u32,
@@ -139,7 +139,7 @@ enum Status {
 impl<Q> BenOr<Q> {
     /// Creates a process that has no estimate yet.
     #[must_use]
-    pub const fn new(settings: Settings) -> Self {
+    pub const fn new(settings: BenOrSettings) -> Self {
         BenOr {
             settings,
             status: Status::Idle,
@@ -274,7 +274,7 @@ impl<Q: AtLeast<Reliable>> BenOr<Q> {
     }
 }
 
-impl ProtocolSpec for Settings {
+impl ProtocolSpec for BenOrSettings {
     const INFO: ProtocolInfo = ProtocolInfo {
         name: "BenOr",
         description: "randomized binary consensus",
@@ -310,7 +310,7 @@ mod tests {
 
     /// Returns process 0 of 3, with f = 1.
     fn new_harness() -> TestHarness<Process> {
-        let settings = Settings { max_faulty: None, bug: None };
+        let settings = BenOrSettings { max_faulty: None, bug: None };
         TestHarness::new(BenOr::new(settings))
     }
 

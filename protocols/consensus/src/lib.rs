@@ -19,9 +19,9 @@ pub mod raft;
 pub mod replicated_log;
 pub mod request_ids;
 
-pub use ben_or::{BenOr, Bug as BenOrBug, Message as BenOrMessage, Settings as BenOrSettings};
+pub use ben_or::{BenOr, BenOrSettings, Bug as BenOrBug, Message as BenOrMessage};
 pub use paxos::{
-    Ballot, Bug as PaxosBug, DiskWrite, Message as PaxosMessage, Paxos, PersistentState,
-    RetryTimer, Settings as PaxosSettings, Vote,
+    Ballot, Bug as PaxosBug, DiskWrite, Message as PaxosMessage, Paxos, PaxosSettings,
+    PersistentState, RetryTimer, Vote,
 };
 pub use port::{Bit, Consensus, Decide, Propose, Randomized, Uniform};

@@ -28,7 +28,7 @@ fn observers<V: Payload, G: Guarantees>() -> Vec<MetricSpec<Consensus<V, G>>> {
 #[derive(macros::Settings)]
 pub enum Operation {
     /// Propose a value to be decided.
-    #[setting(positional)]
+    #[setting(omit_names)]
     Propose {
         /// Value to propose.
         value: Text,
@@ -39,7 +39,7 @@ pub enum Operation {
 #[derive(macros::Settings)]
 pub enum BinaryOperation {
     /// Propose a value to be decided.
-    #[setting(positional)]
+    #[setting(omit_names)]
     Propose {
         /// Value to propose.
         value: Bit,

@@ -2,7 +2,7 @@
 
 use base::link::AssumedLink;
 use coordination::lease::property::{ASSERTABLE, checker};
-use coordination::lease::{Indication, Lease, LeaseManager, Request, Settings};
+use coordination::lease::{Indication, Lease, LeaseManager, LeaseManagerSettings, Request};
 use engine::sim::{Fault, Setup, Sim, SimOutcome, Trigger};
 use kernel::prelude::*;
 use kernel::property::{CheckResult, Disruptions, Moment, Observation, Property, RunEnd};
@@ -40,9 +40,9 @@ impl Protocol for Mutant {
 
 /// Returns settings for a 100 ms term and a 10 ms margin, as measured by a clock that runs at `percent` of the normal
 /// rate.
-fn settings(percent: u64) -> Settings {
+fn settings(percent: u64) -> LeaseManagerSettings {
     let ms = |ms: u64| SimDuration::from_nanos(ms * 1_000_000 * 100 / percent);
-    Settings {
+    LeaseManagerSettings {
         manager: NodeId(0),
         term: ms(100),
         margin: ms(10),

@@ -42,7 +42,7 @@ pub struct Period;
 
 /// The perfect failure detector of one process. Records the mark `process_detected` for each detected crash.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct ExcludeOnTimeout<Q> {
+pub struct PerfectDetector<Q> {
     period: SimDuration,
     /// Processes that have replied in the current period.
     alive: BTreeSet<NodeId>,
@@ -53,11 +53,11 @@ pub struct ExcludeOnTimeout<Q> {
     link: PhantomData<fn() -> Q>,
 }
 
-impl<Q> ExcludeOnTimeout<Q> {
+impl<Q> PerfectDetector<Q> {
     /// Creates a detector that sends heartbeat requests once per `period`.
     #[must_use]
     pub const fn new(period: SimDuration) -> Self {
-        ExcludeOnTimeout {
+        PerfectDetector {
             period,
             alive: BTreeSet::new(),
             detected: BTreeSet::new(),
@@ -67,7 +67,7 @@ impl<Q> ExcludeOnTimeout<Q> {
     }
 }
 
-impl<Q: AtLeast<Reliable>> Protocol for ExcludeOnTimeout<Q> {
+impl<Q: AtLeast<Reliable>> Protocol for PerfectDetector<Q> {
     type Offers = Detector<Accurate>;
     type Needs = Link<HeartbeatMessage, Q>;
     type Timer = Period;
@@ -104,7 +104,7 @@ impl<Q: AtLeast<Reliable>> Protocol for ExcludeOnTimeout<Q> {
     }
 }
 
-impl<Q: AtLeast<Reliable>> ExcludeOnTimeout<Q> {
+impl<Q: AtLeast<Reliable>> PerfectDetector<Q> {
     /// Sends a heartbeat request to every other process that is not an initial member, so that late joiners discover
     /// each other.
     fn announce_join(&mut self, fx: &mut impl Effects<Self>) {
@@ -139,7 +139,7 @@ fn other_nodes(me: NodeId, nodes: u32) -> impl Iterator<Item = NodeId> {
     (0..nodes).map(NodeId).filter(move |node| *node != me)
 }
 
-/// The mark that [`ExcludeOnTimeout`] emits when it detects a crash.
+/// The mark that [`PerfectDetector`] emits when it detects a crash.
 pub const PROCESS_DETECTED: MarkInfo = MarkInfo {
     name: "process_detected",
     description: "a node missed a heartbeat period and was declared crashed",
@@ -148,19 +148,19 @@ pub const PROCESS_DETECTED: MarkInfo = MarkInfo {
 /// The settings of `PerfectDetector`.
 #[derive(Clone, Copy, Debug, macros::Settings)]
 #[marks(PROCESS_DETECTED)]
-pub struct PerfectSettings {
+pub struct PerfectDetectorSettings {
     /// Heartbeat timeout; must exceed every round trip.
-    #[setting(default = "1s", positive, vary = ["500ms"])]
+    #[setting(name = "every", default = "1s", positive, vary = ["500ms"])]
     period: SimDuration,
 }
 
-impl ProtocolSpec for PerfectSettings {
+impl ProtocolSpec for PerfectDetectorSettings {
     const INFO: ProtocolInfo = ProtocolInfo {
         name: "PerfectDetector",
         description: "perfect failure detector: exclude on timeout",
         messages: MessageComplexity::Approximate("2*n*(n-1) per period"),
         source: "CGR 2.5",
-        layers: &["ExcludeOnTimeout"],
+        layers: &["PerfectDetector"],
         is_synchronous: true,
         fault_free_only: &["strong_accuracy"],
         ..ProtocolInfo::DEFAULT
@@ -170,7 +170,7 @@ impl ProtocolSpec for PerfectSettings {
     type Links = Reliable;
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {
-        ExcludeOnTimeout::new(self.period)
+        PerfectDetector::new(self.period)
     }
 }
 
@@ -181,7 +181,7 @@ mod tests {
 
     const PERIOD: SimDuration = SimDuration::from_millis(100);
 
-    type Layer = ExcludeOnTimeout<Reliable>;
+    type Layer = PerfectDetector<Reliable>;
 
     fn request_effect(node: u32) -> Effect<Layer> {
         Effect::Request(Transmit {

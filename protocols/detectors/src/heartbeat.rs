@@ -82,7 +82,7 @@ pub enum Timer {
 
 /// The heartbeat failure detector of one process, with a separate timeout policy per peer.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct Heartbeats<P> {
+pub struct HeartbeatDetector<P> {
     interval: SimDuration,
     policy: P,
     /// The last heartbeat sent.
@@ -104,12 +104,12 @@ struct LastHeartbeat {
     received_at: LocalTime,
 }
 
-impl<P> Heartbeats<P> {
+impl<P> HeartbeatDetector<P> {
     /// Creates a detector that sends a heartbeat every `interval`, which must be positive. Each peer gets a separate
     /// copy of `policy`.
     #[must_use]
     pub const fn new(interval: SimDuration, policy: P) -> Self {
-        Heartbeats {
+        HeartbeatDetector {
             interval,
             policy,
             last_sent: Heartbeat { incarnation: 0, seq: 0 },
@@ -118,7 +118,7 @@ impl<P> Heartbeats<P> {
     }
 }
 
-impl<P: TimeoutPolicy> Protocol for Heartbeats<P> {
+impl<P: TimeoutPolicy> Protocol for HeartbeatDetector<P> {
     type Offers = Detector<EventuallyAccurate>;
     type Needs = Link<Heartbeat, FairLoss>;
     type Timer = Timer;
@@ -140,7 +140,7 @@ impl<P: TimeoutPolicy> Protocol for Heartbeats<P> {
     }
 }
 
-impl<P: TimeoutPolicy> Heartbeats<P> {
+impl<P: TimeoutPolicy> HeartbeatDetector<P> {
     /// Starts monitoring the initial members with the initial timeout, and sends the first heartbeat.
     fn on_boot(&mut self, incarnation: u32, fx: &mut impl Effects<Self>) {
         self.last_sent.incarnation = incarnation;
@@ -206,7 +206,7 @@ pub(super) const SUSPICION_REVOKED: MarkInfo = MarkInfo {
 /// The settings of `HeartbeatDetector`.
 #[derive(Clone, Copy, Debug, macros::Settings)]
 #[marks(SUSPICION_REVOKED)]
-pub struct HeartbeatSettings {
+pub struct HeartbeatDetectorSettings {
     /// Heartbeat interval.
     #[setting(name = "every", default = "1s", positive, vary = ["250ms", "500ms"])]
     heartbeat_interval: SimDuration,
@@ -215,13 +215,13 @@ pub struct HeartbeatSettings {
     timeout: SimDuration,
 }
 
-impl ProtocolSpec for HeartbeatSettings {
+impl ProtocolSpec for HeartbeatDetectorSettings {
     const INFO: ProtocolInfo = ProtocolInfo {
         name: "HeartbeatDetector",
         description: "heartbeat failure detector with a fixed timeout",
         messages: MessageComplexity::Approximate("n*(n-1) per interval"),
         source: "Chen et al. 2002",
-        layers: &["Heartbeats"],
+        layers: &["HeartbeatDetector"],
         fault_model: FaultModel::CrashRecovery,
         ..ProtocolInfo::DEFAULT
     };
@@ -230,7 +230,7 @@ impl ProtocolSpec for HeartbeatSettings {
     type Links = FairLoss;
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {
-        Heartbeats::new(self.heartbeat_interval, FixedTimeout(self.timeout))
+        HeartbeatDetector::new(self.heartbeat_interval, FixedTimeout(self.timeout))
     }
 }
 
@@ -242,8 +242,8 @@ mod tests {
     const INTERVAL: SimDuration = SimDuration::from_millis(100);
     const TIMEOUT: SimDuration = SimDuration::from_millis(250);
 
-    fn setup() -> TestHarness<Heartbeats<FixedTimeout>> {
-        let mut harness = TestHarness::new(Heartbeats::new(INTERVAL, FixedTimeout(TIMEOUT)));
+    fn setup() -> TestHarness<HeartbeatDetector<FixedTimeout>> {
+        let mut harness = TestHarness::new(HeartbeatDetector::new(INTERVAL, FixedTimeout(TIMEOUT)));
         harness.boot().effects();
         harness
     }
@@ -252,7 +252,7 @@ mod tests {
         Arrival { from: NodeId(1), msg: Heartbeat { incarnation, seq } }
     }
 
-    fn arm_timeout_effect<P: TimeoutPolicy>() -> Effect<Heartbeats<P>> {
+    fn arm_timeout_effect<P: TimeoutPolicy>() -> Effect<HeartbeatDetector<P>> {
         Effect::Arm(Timer::Timeout(NodeId(1)), TIMEOUT)
     }
 
@@ -261,7 +261,7 @@ mod tests {
         let heartbeat_effect = |seq| {
             Effect::Request(Transmit { to: Group::Others, msg: Heartbeat { incarnation: 0, seq } })
         };
-        let mut harness = TestHarness::new(Heartbeats::new(INTERVAL, FixedTimeout(TIMEOUT)));
+        let mut harness = TestHarness::new(HeartbeatDetector::new(INTERVAL, FixedTimeout(TIMEOUT)));
         let timeout_for = |node| Effect::Arm(Timer::Timeout(NodeId(node)), TIMEOUT);
         let next_heartbeat = Effect::Arm(Timer::Heartbeat, INTERVAL);
         assert_eq!(
@@ -325,7 +325,7 @@ mod tests {
 
     #[test]
     fn does_not_monitor_process_before_it_joins() {
-        let mut harness = TestHarness::new(Heartbeats::new(INTERVAL, FixedTimeout(TIMEOUT)));
+        let mut harness = TestHarness::new(HeartbeatDetector::new(INTERVAL, FixedTimeout(TIMEOUT)));
         harness.env().late_joiners = alloc::vec![NodeId(1)];
         let is_timeout_armed = |effect: &Effect<_>| *effect == arm_timeout_effect();
         assert!(!harness.boot().effects().iter().any(is_timeout_armed));

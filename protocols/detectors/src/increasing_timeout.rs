@@ -21,7 +21,7 @@ use crate::{Detector, DetectorEvent, EventuallyAccurate};
 
 /// The eventually perfect failure detector of one process.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct IncreasingTimeout {
+pub struct EventuallyPerfectDetector {
     /// The current length of a period.
     delay: SimDuration,
     /// The amount added to `delay` after a false suspicion.
@@ -31,16 +31,21 @@ pub struct IncreasingTimeout {
     suspected: BTreeSet<NodeId>,
 }
 
-impl IncreasingTimeout {
+impl EventuallyPerfectDetector {
     /// Creates a detector with an initial period of `delay`, which must be positive. The period grows by `step` after
     /// each false suspicion.
     #[must_use]
     pub const fn new(delay: SimDuration, step: SimDuration) -> Self {
-        IncreasingTimeout { delay, step, alive: BTreeSet::new(), suspected: BTreeSet::new() }
+        EventuallyPerfectDetector {
+            delay,
+            step,
+            alive: BTreeSet::new(),
+            suspected: BTreeSet::new(),
+        }
     }
 }
 
-impl Protocol for IncreasingTimeout {
+impl Protocol for EventuallyPerfectDetector {
     type Offers = Detector<EventuallyAccurate>;
     type Needs = Link<HeartbeatMessage, Reliable>;
     type Timer = Period;
@@ -61,7 +66,7 @@ impl Protocol for IncreasingTimeout {
     }
 }
 
-impl IncreasingTimeout {
+impl EventuallyPerfectDetector {
     /// Starts the first period. As in the book, all processes count as alive, because no requests have been sent yet.
     fn on_boot(&mut self, fx: &mut impl Effects<Self>) {
         self.alive = (0..fx.nodes()).map(NodeId).collect();
@@ -92,22 +97,22 @@ impl IncreasingTimeout {
 /// The settings of `EventuallyPerfectDetector`.
 #[derive(Clone, Copy, Debug, macros::Settings)]
 #[marks(timeout_increased = "a node increased its timeout after a false suspicion")]
-pub struct IncreasingTimeoutSettings {
+pub struct EventuallyPerfectDetectorSettings {
     /// Initial heartbeat timeout.
-    #[setting(default = "1s", positive, vary = ["100ms", "500ms"])]
+    #[setting(name = "every", default = "1s", positive, vary = ["100ms", "500ms"])]
     period: SimDuration,
     /// Increase of the timeout after each false suspicion; 0s keeps it fixed.
     #[setting(default = "1s", vary = ["500ms", "2s"])]
     step: SimDuration,
 }
 
-impl ProtocolSpec for IncreasingTimeoutSettings {
+impl ProtocolSpec for EventuallyPerfectDetectorSettings {
     const INFO: ProtocolInfo = ProtocolInfo {
         name: "EventuallyPerfectDetector",
         description: "eventually perfect failure detector: increasing timeout",
         messages: MessageComplexity::Approximate("2*n*(n-1) per period"),
         source: "CGR 2.7",
-        layers: &["IncreasingTimeout"],
+        layers: &["EventuallyPerfectDetector"],
         ..ProtocolInfo::DEFAULT
     };
     type Port = Detector<EventuallyAccurate>;
@@ -115,7 +120,7 @@ impl ProtocolSpec for IncreasingTimeoutSettings {
     type Links = Reliable;
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {
-        IncreasingTimeout::new(self.period, self.step)
+        EventuallyPerfectDetector::new(self.period, self.step)
     }
 }
 
@@ -131,12 +136,12 @@ mod tests {
         Arrival { from: NodeId(from), msg: HeartbeatMessage::HeartbeatReply }
     }
 
-    fn request_effect() -> Effect<IncreasingTimeout> {
+    fn request_effect() -> Effect<EventuallyPerfectDetector> {
         Effect::Request(Transmit { to: Group::Others, msg: HeartbeatMessage::HeartbeatRequest })
     }
 
-    fn setup() -> TestHarness<IncreasingTimeout> {
-        let mut harness = TestHarness::new(IncreasingTimeout::new(DELAY, STEP));
+    fn setup() -> TestHarness<EventuallyPerfectDetector> {
+        let mut harness = TestHarness::new(EventuallyPerfectDetector::new(DELAY, STEP));
         let armed = harness.boot().effects();
         assert_eq!(armed, [Effect::Arm(Period, DELAY)]);
         let first = harness.timer(Period).effects();

@@ -13,14 +13,15 @@ mod port_spec;
 pub mod property;
 
 pub use exclude_on_timeout::{
-    ExcludeOnTimeout, HeartbeatMessage, PROCESS_DETECTED, PerfectSettings, Period,
+    HeartbeatMessage, PROCESS_DETECTED, PerfectDetector, PerfectDetectorSettings, Period,
 };
 pub use heartbeat::{
-    FixedTimeout, Heartbeat, HeartbeatSettings, Heartbeats, TimeoutPolicy, Timer as HeartbeatTimer,
+    FixedTimeout, Heartbeat, HeartbeatDetector, HeartbeatDetectorSettings, TimeoutPolicy,
+    Timer as HeartbeatTimer,
 };
-pub use increasing_timeout::{IncreasingTimeout, IncreasingTimeoutSettings};
+pub use increasing_timeout::{EventuallyPerfectDetector, EventuallyPerfectDetectorSettings};
 pub use phi_accrual::{
-    InterArrivalModel, MAX_PHI, MAX_WINDOW_SIZE, PhiAccrual, PhiAccrualSpec,
+    InterArrivalModel, MAX_PHI, MAX_WINDOW_SIZE, PhiAccrual, PhiAccrualDetectorSettings,
     Settings as AccrualSettings,
 };
 pub use port::{Accurate, Detector, DetectorEvent, EventuallyAccurate};

@@ -21,7 +21,7 @@ use alloc::collections::VecDeque;
 use kernel::prelude::*;
 
 use super::heartbeat::{SUSPICION_REVOKED, TimeoutPolicy};
-use super::{Detector, EventuallyAccurate, Heartbeat, Heartbeats};
+use super::{Detector, EventuallyAccurate, Heartbeat, HeartbeatDetector};
 
 /// The assumed distribution of heartbeat inter-arrival times.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
@@ -155,7 +155,7 @@ impl TimeoutPolicy for PhiAccrual {
 /// The settings of `PhiAccrualDetector`.
 #[derive(Clone, Copy, Debug, macros::Settings)]
 #[marks(SUSPICION_REVOKED)]
-pub struct PhiAccrualSpec {
+pub struct PhiAccrualDetectorSettings {
     /// Heartbeat interval.
     #[setting(name = "every", default = "1s", positive, vary = ["250ms", "500ms"])]
     heartbeat_interval: SimDuration,
@@ -163,13 +163,13 @@ pub struct PhiAccrualSpec {
     settings: Settings,
 }
 
-impl ProtocolSpec for PhiAccrualSpec {
+impl ProtocolSpec for PhiAccrualDetectorSettings {
     const INFO: ProtocolInfo = ProtocolInfo {
         name: "PhiAccrualDetector",
         description: "phi accrual failure detector with an adaptive timeout",
         messages: MessageComplexity::Approximate("n*(n-1) per interval"),
         source: "Hayashibara et al. 2004",
-        layers: &["Heartbeats"],
+        layers: &["HeartbeatDetector"],
         // After one long gap between heartbeats, the estimated timeout can be arbitrarily large, so a crash may not be
         // detected in time.
         fault_free_only: &["strong_completeness"],
@@ -180,7 +180,7 @@ impl ProtocolSpec for PhiAccrualSpec {
     type Links = FairLoss;
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {
-        Heartbeats::new(self.heartbeat_interval, PhiAccrual::new(self.settings))
+        HeartbeatDetector::new(self.heartbeat_interval, PhiAccrual::new(self.settings))
     }
 }
 

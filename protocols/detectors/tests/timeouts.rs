@@ -3,8 +3,8 @@
 use base::link::AssumedLink;
 use detectors::property::{Guarantees, checker};
 use detectors::{
-    Detector, DetectorEvent, EventuallyAccurate, ExcludeOnTimeout, FixedTimeout, Heartbeats,
-    IncreasingTimeout,
+    Detector, DetectorEvent, EventuallyAccurate, EventuallyPerfectDetector, FixedTimeout,
+    HeartbeatDetector, PerfectDetector,
 };
 use engine::sim::{Fault, Setup, Sim, SimOutcome, Trigger};
 use kernel::prelude::*;
@@ -126,7 +126,7 @@ where
 fn violations_for_bug(bug: Bug) -> Vec<&'static str> {
     let program = || {
         Mutant(bug)
-            .over(Heartbeats::new(MS(100), FixedTimeout(MS(250))))
+            .over(HeartbeatDetector::new(MS(100), FixedTimeout(MS(250))))
             .over(AssumedLink::<_, FairLoss>::new())
     };
     run(MS(10), true, program).0
@@ -151,7 +151,7 @@ fn each_mutant_is_caught_by_exactly_its_property() {
 #[test]
 fn perfect_detector_period_must_exceed_round_trip() {
     let with_period =
-        |period| move || ExcludeOnTimeout::new(MS(period)).over(AssumedLink::<_, Reliable>::new());
+        |period| move || PerfectDetector::new(MS(period)).over(AssumedLink::<_, Reliable>::new());
     for latency in [1, 20, 50] {
         let with_long_period = run(MS(latency), true, with_period(2 * latency + 1)).0;
         assert_eq!(with_long_period, [""; 0], "{latency} ms");
@@ -164,7 +164,7 @@ fn perfect_detector_period_must_exceed_round_trip() {
 #[test]
 fn increasing_timeout_converges_after_few_false_suspicions() {
     let with_step =
-        |step| move || IncreasingTimeout::new(MS(10), MS(step)).over(AssumedLink::new());
+        |step| move || EventuallyPerfectDetector::new(MS(10), MS(step)).over(AssumedLink::new());
     for (latency, step) in [(50, 40), (50, 100), (20, 7)] {
         let (_, outcome) = run(MS(latency), false, with_step(step));
         let increases = outcome.marks["timeout_increased"].count;
@@ -181,7 +181,8 @@ fn increasing_timeout_converges_after_few_false_suspicions() {
 #[test]
 fn short_period_suffices_with_constant_delays() {
     let negligible_step = SimDuration::from_nanos(1);
-    let program = || IncreasingTimeout::new(MS(10), negligible_step).over(AssumedLink::new());
+    let program =
+        || EventuallyPerfectDetector::new(MS(10), negligible_step).over(AssumedLink::new());
     let (violated, outcome) = run(MS(50), false, program);
     assert_eq!(violated, ["strong_accuracy"]);
     let increases = outcome.marks["timeout_increased"].count;

@@ -43,7 +43,7 @@ pub enum ExchangeMode {
 
 /// Anti-entropy settings.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
-pub struct AntiEntropySettings {
+pub struct AntiEntropyConfig {
     /// Direction of an exchange: the initiator sends, the peer sends, or both do.
     #[setting(default = Push, vary = [Pull, PushPull], forfeits = &["quiescent"])]
     pub contact: ContactMode,
@@ -80,7 +80,7 @@ struct StoredUpdate<P> {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct AntiEntropy<P> {
     rounds: Rounds,
-    settings: AntiEntropySettings,
+    settings: AntiEntropyConfig,
     ids: MsgIdGenerator,
     /// The first round in which this process initiates no contact, unless a new update arrives.
     active_until: u64,
@@ -91,7 +91,7 @@ pub struct AntiEntropy<P> {
 impl<P> AntiEntropy<P> {
     /// Creates the layer with an empty database.
     #[must_use]
-    pub const fn new(settings: AntiEntropySettings, rounds: Rounds) -> Self {
+    pub const fn new(settings: AntiEntropyConfig, rounds: Rounds) -> Self {
         AntiEntropy {
             rounds,
             settings,
@@ -174,7 +174,7 @@ impl<P: Payload> AntiEntropy<P> {
 
     fn contact_peer(&mut self, fx: &mut impl Effects<Self>) {
         let current_round = self.rounds.current_round(fx);
-        let AntiEntropySettings { contact, exchange, .. } = self.settings;
+        let AntiEntropyConfig { contact, exchange, .. } = self.settings;
         let has_updates = self
             .database
             .iter()
@@ -222,7 +222,7 @@ impl<P: Payload> AntiEntropy<P> {
     }
 
     fn on_digest(&mut self, from: NodeId, peer_digest: &[MsgId], fx: &mut impl Effects<Self>) {
-        let AntiEntropySettings { contact, exchange, .. } = self.settings;
+        let AntiEntropyConfig { contact, exchange, .. } = self.settings;
         if contact.pulls() {
             self.send_updates(from, fx, |id| peer_digest.binary_search(&id).is_err());
         }
@@ -248,14 +248,14 @@ impl<P: Payload> AntiEntropy<P> {
 
 /// The settings of `AntiEntropy`.
 #[derive(Clone, Copy, Debug, macros::Settings)]
-pub struct AntiEntropySpec {
+pub struct AntiEntropySettings {
     #[setting(flatten)]
-    settings: AntiEntropySettings,
+    settings: AntiEntropyConfig,
     #[setting(flatten)]
     rounds: RoundSettings,
 }
 
-impl ProtocolSpec for AntiEntropySpec {
+impl ProtocolSpec for AntiEntropySettings {
     const INFO: ProtocolInfo = ProtocolInfo {
         name: "AntiEntropy",
         description: "epidemic gossip that reconciles state with a random peer each round",
@@ -305,7 +305,7 @@ mod tests {
         exchange: ExchangeMode,
         max_idle_rounds: Option<u32>,
     ) -> TestHarness<AntiEntropy<u8>> {
-        let settings = AntiEntropySettings { contact, exchange, max_idle_rounds };
+        let settings = AntiEntropyConfig { contact, exchange, max_idle_rounds };
         let layer = AntiEntropy::new(settings, Rounds::new(SECOND, RoundModel::Snapshot));
         let mut harness =
             TestHarness::new(layer.with_initial_update(data(2)).with_initial_update(data(1)));
@@ -372,7 +372,7 @@ mod tests {
     /// mean. New updates are shared immediately, and the idle limit counts contacts.
     #[test]
     fn asynchronous_contacts_form_poisson_process() {
-        let settings = AntiEntropySettings {
+        let settings = AntiEntropyConfig {
             contact: ContactMode::Push,
             exchange: ExchangeMode::State,
             max_idle_rounds: Some(20_000),

@@ -105,7 +105,7 @@ impl<P: Payload> EagerProbabilistic<P> {
 
 /// The settings of `EagerProbabilistic`.
 #[derive(Clone, Copy, Debug, macros::Settings)]
-pub struct EagerSettings {
+pub struct EagerProbabilisticSettings {
     /// Number of peers that each node gossips to.
     #[setting(default = 3, range = 1..=MAX_COUNT, vary = [4, 6])]
     fanout: u32,
@@ -119,7 +119,7 @@ pub struct EagerSettings {
     seen_ttl: Option<SimDuration>,
 }
 
-impl ProtocolSpec for EagerSettings {
+impl ProtocolSpec for EagerProbabilisticSettings {
     const INFO: ProtocolInfo = ProtocolInfo {
         name: "EagerProbabilistic",
         description: "gossip: forward every copy for a fixed number of rounds",

@@ -38,7 +38,7 @@ const MAX_GAP: u32 = 64;
     gossip_gap_skipped = "a missing message did not arrive in time and was skipped",
     BUFFER_OVERFLOW
 )]
-pub struct LazySettings {
+pub struct LazyProbabilisticSettings {
     /// Number of peers that each node gossips to.
     ///
     /// This is k in the book. It applies to each round of a request.
@@ -95,7 +95,7 @@ struct SenderState<P> {
 /// The lazy probabilistic multicast layer of one process.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct LazyProbabilistic<P> {
-    settings: LazySettings,
+    settings: LazyProbabilisticSettings,
     ids: MsgIdGenerator,
     /// Per-sender state, sorted by origin.
     senders: Vec<SenderState<P>>,
@@ -106,7 +106,7 @@ pub struct LazyProbabilistic<P> {
 impl<P> LazyProbabilistic<P> {
     /// Creates the layer with no stored or pending messages.
     #[must_use]
-    pub const fn new(settings: LazySettings) -> Self {
+    pub const fn new(settings: LazyProbabilisticSettings) -> Self {
         LazyProbabilistic {
             settings,
             ids: MsgIdGenerator::new(),
@@ -175,7 +175,7 @@ impl<P: Payload> LazyProbabilistic<P> {
     }
 
     fn request_missing(&mut self, received: MsgId, fx: &mut impl Effects<Self>) {
-        let LazySettings { fanout, rounds, timeout, .. } = self.settings;
+        let LazyProbabilisticSettings { fanout, rounds, timeout, .. } = self.settings;
         let (seq, sender) = (received.seq, self.sender_state(received));
         if seq < sender.next_seq {
             return;
@@ -254,7 +254,7 @@ pub(super) const BUFFER_OVERFLOW: MarkInfo = MarkInfo {
     description: "a buffer overflowed and an entry was dropped",
 };
 
-impl ProtocolSpec for LazySettings {
+impl ProtocolSpec for LazyProbabilisticSettings {
     const INFO: ProtocolInfo = ProtocolInfo {
         name: "LazyProbabilistic",
         description: "unreliable multicast with gossip-based recovery",
@@ -285,7 +285,7 @@ mod tests {
     }
 
     fn setup(store_probability: Probability) -> TestHarness<LazyProbabilistic<u32>> {
-        let mut harness = TestHarness::new(LazyProbabilistic::new(LazySettings {
+        let mut harness = TestHarness::new(LazyProbabilistic::new(LazyProbabilisticSettings {
             fanout: 1,
             rounds: 2,
             store_probability,

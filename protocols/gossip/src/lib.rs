@@ -21,17 +21,18 @@ mod seen_cache;
 pub mod swim;
 
 pub use anti_entropy::{
-    AntiEntropy, AntiEntropyMessage, AntiEntropySettings, AntiEntropySpec, ExchangeMode,
+    AntiEntropy, AntiEntropyConfig, AntiEntropyMessage, AntiEntropySettings, ExchangeMode,
 };
 pub use data::Data;
-pub use eager::{EagerGossipMessage, EagerProbabilistic, EagerSettings};
+pub use eager::{EagerGossipMessage, EagerProbabilistic, EagerProbabilisticSettings};
 pub use fanout::Fanout;
-pub use lazy::{GapTimer, LazyMessage, LazyProbabilistic, LazySettings};
+pub use lazy::{GapTimer, LazyMessage, LazyProbabilistic, LazyProbabilisticSettings};
 pub use lazy_push::{LazyPush, LazyPushMessage, LazyPushSettings, RequestTimer};
-pub use push::{Push, PushSettings};
+pub use push::{PushGossip, PushGossipSettings};
 pub use rounds::{ContactMode, RoundModel, RoundTimer, Rounds};
 pub use rumor::{
-    FeedbackMode, LossOfInterest, RumorMessage, RumorMongering, RumorMongeringSpec, RumorSettings,
+    FeedbackMode, LossOfInterest, RumorMessage, RumorMongering, RumorMongeringSettings,
+    RumorSettings,
 };
 
 #[cfg(test)]
@@ -42,7 +43,7 @@ mod tests {
     /// Per-node state must be small enough to simulate a million nodes. The engine adds about 50 bytes per node.
     #[test]
     fn idle_node_state_is_small() {
-        assert!(size_of::<Push<Text>>() <= 48, "{}", size_of::<Push<Text>>());
+        assert!(size_of::<PushGossip<Text>>() <= 48, "{}", size_of::<PushGossip<Text>>());
         assert!(size_of::<RumorMongering<Text>>() <= 88, "{}", size_of::<RumorMongering<Text>>());
         assert!(size_of::<AntiEntropy<Text>>() <= 88, "{}", size_of::<AntiEntropy<Text>>());
     }

@@ -25,18 +25,18 @@ use super::seen_cache::SeenCache;
 
 /// The push gossip layer of one process.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct Push<P> {
+pub struct PushGossip<P> {
     fanout: Fanout,
     ids: MsgIdGenerator,
     seen: SeenCache,
     payload: PhantomData<fn() -> P>,
 }
 
-impl<P> Push<P> {
+impl<P> PushGossip<P> {
     /// Creates the layer with the given fanout.
     #[must_use]
     pub fn new(fanout: Fanout) -> Self {
-        Push {
+        PushGossip {
             fanout,
             ids: MsgIdGenerator::new(),
             seen: SeenCache::new(None),
@@ -52,7 +52,7 @@ impl<P> Push<P> {
     }
 }
 
-impl<P: Payload> Protocol for Push<P> {
+impl<P: Payload> Protocol for PushGossip<P> {
     type Offers = MulticastPort<P, Probabilistic>;
     type Needs = Link<Data<P>, FairLoss>;
     type Timer = Never;
@@ -71,7 +71,7 @@ impl<P: Payload> Protocol for Push<P> {
     }
 }
 
-impl<P: Payload> Push<P> {
+impl<P: Payload> PushGossip<P> {
     fn on_update(&mut self, data: Data<P>, fx: &mut impl Effects<Self>) {
         if !self.seen.insert(data.id, fx) {
             return;
@@ -84,7 +84,7 @@ impl<P: Payload> Push<P> {
 
 /// The settings of `PushGossip`.
 #[derive(Clone, Copy, Debug, macros::Settings)]
-pub struct PushSettings {
+pub struct PushGossipSettings {
     /// Number of peers that each node gossips to; rounded to an integer for `fanout_mode: Fixed`.
     #[setting(default = 3.0, range = 0.0..=4_000.0, vary = [4, 6])]
     fanout: f64,
@@ -96,13 +96,13 @@ pub struct PushSettings {
     seen_ttl: Option<SimDuration>,
 }
 
-impl ProtocolSpec for PushSettings {
+impl ProtocolSpec for PushGossipSettings {
     const INFO: ProtocolInfo = ProtocolInfo {
         name: "PushGossip",
         description: "push gossip: forward each new message to random peers",
         messages: MessageComplexity::Approximate("fanout * (nodes reached)"),
         source: "Eugster et al. 2004",
-        layers: &["Push"],
+        layers: &["PushGossip"],
         sends_only_to_neighbors: true,
         ..ProtocolInfo::DEFAULT
     };
@@ -112,7 +112,7 @@ impl ProtocolSpec for PushSettings {
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {
         let scaled = |factor: f64| round(self.fanout * factor);
-        Push::new(match self.fanout_mode {
+        PushGossip::new(match self.fanout_mode {
             FanoutMode::Fixed => Fanout::Fixed(scaled(1.0)),
             FanoutMode::Random => Fanout::Mean(scaled(1e6)),
         })
@@ -148,14 +148,14 @@ mod tests {
         Data { id: MsgId::new(NodeId(origin), 0), payload: 7 }
     }
 
-    fn send_effect(to: u32, data: Data<u8>) -> Effect<Push<u8>> {
+    fn send_effect(to: u32, data: Data<u8>) -> Effect<PushGossip<u8>> {
         Effect::Request(Transmit { to: Group::One(NodeId(to)), msg: data })
     }
 
     /// Infect and die: a duplicate has no effect.
     #[test]
     fn delivers_and_forwards_once() {
-        let mut harness = TestHarness::new(Push::new(Fanout::Fixed(2)));
+        let mut harness = TestHarness::new(PushGossip::new(Fanout::Fixed(2)));
         harness.as_node(NodeId(0), 10).choices(&[3, 0]);
         let arrival = |from| Arrival { from: NodeId(from), msg: data(1) };
         let delivered = Effect::Indicate(Deliver { origin: NodeId(1), payload: 7 });
@@ -166,7 +166,7 @@ mod tests {
 
     #[test]
     fn sender_delivers_immediately() {
-        let mut harness = TestHarness::new(Push::new(Fanout::Fixed(1)));
+        let mut harness = TestHarness::new(PushGossip::new(Fanout::Fixed(1)));
         harness.choices(&[1]);
         let delivered = Effect::Indicate(Deliver { origin: NodeId(0), payload: 7 });
         let effects = harness.boot().request(Multicast(7)).effects();

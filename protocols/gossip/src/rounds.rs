@@ -168,7 +168,7 @@ impl Rounds {
 pub(super) struct RoundSettings {
     /// Round length. Rounds start at multiples of this value on the monotonic clock. `round_model: Snapshot` requires
     /// message delays below a third of a round.
-    #[setting(default = "100ms", positive)]
+    #[setting(name = "every", default = "100ms", positive)]
     pub(super) period: SimDuration,
     /// State used in a contact: the state at the start of the round (Snapshot) or at a random time within it
     /// (Immediate). Asynchronous is like Immediate without synchronized rounds, and averages one contact per period.

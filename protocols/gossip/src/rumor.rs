@@ -277,14 +277,14 @@ impl<P: Payload> RumorMongering<P> {
 
 /// The settings of `RumorMongering`.
 #[derive(Clone, Copy, Debug, macros::Settings)]
-pub struct RumorMongeringSpec {
+pub struct RumorMongeringSettings {
     #[setting(flatten)]
     settings: RumorSettings,
     #[setting(flatten)]
     rounds: RoundSettings,
 }
 
-impl ProtocolSpec for RumorMongeringSpec {
+impl ProtocolSpec for RumorMongeringSettings {
     const INFO: ProtocolInfo = ProtocolInfo {
         name: "RumorMongering",
         description: "epidemic gossip that stops when nodes lose interest",

@@ -2,7 +2,7 @@
 
 use base::link::AssumedLink;
 use engine::sim::{Fault, Setup, Sim, Trigger};
-use gossip::{Data, Fanout, Push};
+use gossip::{Data, Fanout, PushGossip};
 use kernel::prelude::*;
 use kernel::random::Delay;
 use multicast::property::Dissemination;
@@ -100,7 +100,7 @@ fn measure(bug: Bug, multicast_count: u32, fault: Option<Fault>) -> [Option<Metr
     setup.faults.extend(fault);
     let program = |_| {
         UpperMutant(bug)
-            .over(Push::new(Fanout::Fixed(NODES - 1)))
+            .over(PushGossip::new(Fanout::Fixed(NODES - 1)))
             .over(LowerMutant(bug))
             .over(AssumedLink::new())
     };

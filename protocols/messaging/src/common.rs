@@ -31,7 +31,7 @@ pub(super) struct ProducerParameters {
     #[setting(vary = [(messages: 2, linger: "20ms"), (linger: "5ms")])]
     pub(super) batching: Option<BatchConfig>,
     /// Time after which a producer retransmits an unconfirmed message.
-    #[setting(name = "retry", default = "1s", positive, vary = ["200ms", "500ms"])]
+    #[setting(name = "retry_every", default = "1s", positive, vary = ["200ms", "500ms"])]
     pub(super) retry_interval: SimDuration,
     /// Maximum number of unconfirmed messages per producer. Default: unlimited.
     #[setting(name = "in_flight", range = 1..=MAX_COUNT, vary = [1, 2, 4])]

@@ -93,6 +93,8 @@ impl From<MessageArguments> for Publish {
 impl PortSpec for MessagingCluster<Messaging> {
     type Operation = Operation;
 
+    const RESULT_KINDS: &'static [&'static str] = &["Processed"];
+
     const SAMPLE_OPERATIONS: &'static [Variation] = &[
         Variation::of(&[r#"Publish(key: "extra {n}")"#, r#"Change(key: "extra")"#]),
         Variation::of(&["Replay"]).forfeits(&[

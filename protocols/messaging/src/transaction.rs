@@ -1,6 +1,6 @@
 //! Two-phase commit of a state change and its event: the database and the broker either both commit or both abort.
 //!
-//! Source: two-phase commit as in [`TwoPhase`](consensus::atomic_commit::TwoPhase), with participants as in
+//! Source: two-phase commit as in [`TwoPhaseCommit`](consensus::atomic_commit::TwoPhaseCommit), with participants as in
 //! X/Open XA 1991. The producer is the coordinator. Requires fair-loss links.
 //!
 //! Cost without failures: 8 messages and 8 disk writes per change.

@@ -9,7 +9,7 @@ use kernel::prelude::*;
 use kernel::test_harness::TestHarness;
 use messaging::publish_subscribe::{self, Indication, Request, TopicFilter, TopicsSettings};
 use messaging::queue::{
-    Broker, BrokerTimer, ConsumerMessage, Delivery, Message, QueueSpec, QueueStore,
+    Broker, BrokerTimer, ConsumerMessage, Delivery, Message, QueueSettings, QueueStore,
 };
 use messaging::{
     ConfirmStatus, MessageBody, MessageId, MessageProperties, ProducerMessage, Publish,
@@ -101,7 +101,7 @@ impl QueueModel {
     const PRODUCER: NodeId = NodeId(9);
 
     fn new(protocol: &str) -> QueueModel {
-        let settings = parse_settings::<QueueSpec>(protocol).broker();
+        let settings = parse_settings::<QueueSettings>(protocol).broker();
         let depths = vec![0; settings.queues.len()];
         let mut broker = TestHarness::new(Broker::new(settings));
         broker.boot();

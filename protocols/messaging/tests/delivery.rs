@@ -104,7 +104,7 @@ fn mirror_reports_message_locations() {
     let text = r#"Scenario(name: "letters", nodes: 6, network: (latency: Uniform(min: "1ms", max: "5ms")),
         protocol: Queue(
             queues: [(name: "jobs", consumers: 2, dead_letters: "later"), (name: "later")],
-            attempts: 1, failure: 0.5, durability: AtReplica, prefetch: 2, visibility: "500ms", processing: Fixed("5ms"), retry: "100ms",
+            attempts: 1, failure: 0.5, durability: AtReplica, prefetch: 2, visibility: "500ms", processing: Fixed("5ms"), retry_every: "100ms",
         ),
         workload: [(every: "2ms", count: 100, node: 5, do: Publish(key: "jobs"))],
         faults: [Crash(node: 0, at: "150ms")],

@@ -17,40 +17,44 @@ use alloc::collections::BTreeSet;
 use core::marker::PhantomData;
 
 use detectors::{
-    Accurate, Detector, DetectorEvent, ExcludeOnTimeout, HeartbeatMessage, PROCESS_DETECTED,
+    Accurate, Detector, DetectorEvent, HeartbeatMessage, PROCESS_DETECTED, PerfectDetector,
 };
 use kernel::prelude::*;
 use kernel::text::Text;
 
-use super::Basic;
+use super::BestEffortMulticast;
 use super::ack_tracker::AckTracker;
 use super::eager::DataMessage;
 use crate::{BestEffort, Deliver, Multicast, MulticastPort, Uniform};
 
 /// The all-ack uniform reliable multicast layer of one process.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct AllAck<P, G> {
+pub struct UniformAllAck<P, G> {
     acks: AckTracker<P>,
     /// Processes detected as crashed. Delivery requires an acknowledgment from every process that is not in this set.
     crashed: BTreeSet<NodeId>,
     lower_guarantee: PhantomData<fn() -> G>,
 }
 
-impl<P: Payload, G> AllAck<P, G> {
+impl<P: Payload, G> UniformAllAck<P, G> {
     /// Creates the layer with no pending messages.
     #[must_use]
     pub const fn new() -> Self {
-        AllAck { acks: AckTracker::new(), crashed: BTreeSet::new(), lower_guarantee: PhantomData }
+        UniformAllAck {
+            acks: AckTracker::new(),
+            crashed: BTreeSet::new(),
+            lower_guarantee: PhantomData,
+        }
     }
 }
 
-impl<P: Payload, G> Default for AllAck<P, G> {
+impl<P: Payload, G> Default for UniformAllAck<P, G> {
     fn default() -> Self {
-        AllAck::new()
+        UniformAllAck::new()
     }
 }
 
-impl<P: Payload, G: AtLeast<BestEffort>> Protocol for AllAck<P, G> {
+impl<P: Payload, G: AtLeast<BestEffort>> Protocol for UniformAllAck<P, G> {
     type Offers = MulticastPort<P, Uniform>;
     type Needs = EitherPort<MulticastPort<DataMessage<P>, G>, Detector<Accurate>>;
     type Timer = Never;
@@ -76,7 +80,7 @@ impl<P: Payload, G: AtLeast<BestEffort>> Protocol for AllAck<P, G> {
     }
 }
 
-impl<P: Payload, G: AtLeast<BestEffort>> AllAck<P, G> {
+impl<P: Payload, G: AtLeast<BestEffort>> UniformAllAck<P, G> {
     fn on_data(&mut self, from: NodeId, data: DataMessage<P>, fx: &mut impl Effects<Self>) {
         let id = data.id;
         if self.acks.acknowledge(from, &data) {
@@ -108,13 +112,13 @@ impl<P: Payload, G: AtLeast<BestEffort>> AllAck<P, G> {
 /// The settings of `UniformAllAck`.
 #[derive(Clone, Copy, Debug, macros::Settings)]
 #[marks(PROCESS_DETECTED)]
-pub struct AllAckSettings {
+pub struct UniformAllAckSettings {
     /// Period of the failure detector; a node that does not respond within it is declared crashed.
     #[setting(name = "detect_every", default = "1s", positive, vary = ["500ms"])]
     detection_period: SimDuration,
 }
 
-impl ProtocolSpec for AllAckSettings {
+impl ProtocolSpec for UniformAllAckSettings {
     const INFO: ProtocolInfo = ProtocolInfo {
         name: "UniformAllAck",
         description: "uniform reliable multicast: deliver once all correct nodes have relayed",
@@ -122,7 +126,7 @@ impl ProtocolSpec for AllAckSettings {
             MessageCost::new("n*(n-1)", "n*n", "2").kinds(&["Data"])
         ]),
         source: "CGR 3.4",
-        layers: &["AllAck", "Basic", "ExcludeOnTimeout"],
+        layers: &["UniformAllAck", "BestEffortMulticast", "PerfectDetector"],
         is_synchronous: true,
         template: Template::LONG_DEADLINE,
         ..ProtocolInfo::DEFAULT
@@ -132,8 +136,8 @@ impl ProtocolSpec for AllAckSettings {
     type Links = Reliable;
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {
-        let detector = ExcludeOnTimeout::new(self.detection_period);
-        AllAck::new().over(Basic::new().beside(detector))
+        let detector = PerfectDetector::new(self.detection_period);
+        UniformAllAck::new().over(BestEffortMulticast::new().beside(detector))
     }
 }
 
@@ -142,7 +146,7 @@ mod tests {
     use super::*;
     use kernel::test_harness::TestHarness;
 
-    type Layer = AllAck<u8, BestEffort>;
+    type Layer = UniformAllAck<u8, BestEffort>;
 
     fn message(origin: u32) -> DataMessage<u8> {
         DataMessage { id: MsgId::new(NodeId(origin), 0), payload: 7 }

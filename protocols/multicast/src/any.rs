@@ -10,9 +10,9 @@ use core::marker::PhantomData;
 
 use kernel::prelude::*;
 
-use super::basic::Basic;
-use super::eager::{DataMessage, Eager, Originator};
-use super::majority_ack::MajorityAck;
+use super::basic::BestEffortMulticast;
+use super::eager::{DataMessage, EagerMulticast, Originator};
+use super::majority_ack::UniformMajorityAck;
 use crate::{BestEffort, MulticastPort, Reliable, Uniform};
 
 /// The multicast algorithm that an [`AnyMulticast`] runs.
@@ -37,9 +37,10 @@ pub struct AnyMulticast<P, G> {
     guarantee: PhantomData<fn() -> G>,
 }
 
-type BasicStack<P> = Basic<P, Reliable>;
-type MajorityAckStack<P> = Stack<MajorityAck<P, BestEffort>, Basic<DataMessage<P>, Reliable>>;
-type EagerStack<P> = Stack<Eager<P>, Basic<DataMessage<P>, Reliable>>;
+type BasicStack<P> = BestEffortMulticast<P, Reliable>;
+type MajorityAckStack<P> =
+    Stack<UniformMajorityAck<P, BestEffort>, BestEffortMulticast<DataMessage<P>, Reliable>>;
+type EagerStack<P> = Stack<EagerMulticast<P>, BestEffortMulticast<DataMessage<P>, Reliable>>;
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 enum Inner<P> {
@@ -53,11 +54,13 @@ impl<P: Payload, G: Guarantee> AnyMulticast<P, G> {
     #[must_use]
     pub fn new(kind: MulticastKind) -> Self {
         let multicast = match kind {
-            MulticastKind::BestEffort => Inner::BestEffort(Basic::new()),
-            MulticastKind::Eager => {
-                Inner::Eager(Eager::new(Originator::Immediate, None).over(Basic::new()))
+            MulticastKind::BestEffort => Inner::BestEffort(BestEffortMulticast::new()),
+            MulticastKind::Eager => Inner::Eager(
+                EagerMulticast::new(Originator::Immediate, None).over(BestEffortMulticast::new()),
+            ),
+            MulticastKind::MajorityAck => {
+                Inner::MajorityAck(UniformMajorityAck::new().over(BestEffortMulticast::new()))
             }
-            MulticastKind::MajorityAck => Inner::MajorityAck(MajorityAck::new().over(Basic::new())),
         };
         AnyMulticast { multicast, guarantee: PhantomData }
     }

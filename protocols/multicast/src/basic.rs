@@ -19,17 +19,17 @@ use crate::{BestEffort, Deliver, Multicast, MulticastPort};
 
 /// The stateless best-effort multicast layer.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-pub struct Basic<P, Q>(PhantomData<fn() -> (P, Q)>);
+pub struct BestEffortMulticast<P, Q>(PhantomData<fn() -> (P, Q)>);
 
-impl<P, Q> Basic<P, Q> {
+impl<P, Q> BestEffortMulticast<P, Q> {
     /// Creates the layer.
     #[must_use]
     pub const fn new() -> Self {
-        Basic(PhantomData)
+        BestEffortMulticast(PhantomData)
     }
 }
 
-impl<P: Payload, Q: AtLeast<Reliable>> Protocol for Basic<P, Q> {
+impl<P: Payload, Q: AtLeast<Reliable>> Protocol for BestEffortMulticast<P, Q> {
     type Offers = MulticastPort<P, BestEffort>;
     type Needs = Link<P, Q>;
     type Timer = Never;
@@ -50,15 +50,15 @@ impl<P: Payload, Q: AtLeast<Reliable>> Protocol for Basic<P, Q> {
 
 /// The settings of `BestEffortMulticast`, which has no parameters.
 #[derive(Clone, Copy, Debug, macros::Settings)]
-pub struct BestEffortSettings;
+pub struct BestEffortMulticastSettings;
 
-impl ProtocolSpec for BestEffortSettings {
+impl ProtocolSpec for BestEffortMulticastSettings {
     const INFO: ProtocolInfo = ProtocolInfo {
         name: "BestEffortMulticast",
         description: "best-effort multicast: send to every node once",
         messages: MessageComplexity::Exact(&[MessageCost::new("n-1", "n", "1")]),
         source: "CGR 3.1",
-        layers: &["Basic"],
+        layers: &["BestEffortMulticast"],
         ..ProtocolInfo::DEFAULT
     };
     type Port = MulticastPort<Text, BestEffort>;
@@ -66,7 +66,7 @@ impl ProtocolSpec for BestEffortSettings {
     type Links = Reliable;
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {
-        Basic::new()
+        BestEffortMulticast::new()
     }
 }
 
@@ -77,7 +77,7 @@ mod tests {
 
     #[test]
     fn sends_to_all_and_delivers_on_receipt() {
-        let mut harness = TestHarness::new(Basic::<u8, Reliable>::new());
+        let mut harness = TestHarness::new(BestEffortMulticast::<u8, Reliable>::new());
         let sent = harness.boot().request(Multicast(7)).effects();
         assert_eq!(sent, [Effect::Request(Transmit { to: Group::All, msg: 7 })]);
         let indications = harness.indication(Arrival { from: NodeId(2), msg: 7 }).effects();

@@ -18,7 +18,7 @@ use kernel::prelude::*;
 use kernel::text::Text;
 use macros::payload;
 
-use super::Basic;
+use super::BestEffortMulticast;
 use crate::{BestEffort, Deliver, Multicast, MulticastPort, Reliable};
 
 /// A payload with its message ID: the `DATA` message of the multicast algorithms.
@@ -60,7 +60,7 @@ pub enum Bug {
 
 /// The eager reliable multicast layer of one process.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct Eager<P> {
+pub struct EagerMulticast<P> {
     originator: Originator,
     bug: Option<Bug>,
     ids: MsgIdGenerator,
@@ -68,11 +68,11 @@ pub struct Eager<P> {
     payload: PhantomData<fn() -> P>,
 }
 
-impl<P> Eager<P> {
+impl<P> EagerMulticast<P> {
     /// Creates the layer with no delivered messages.
     #[must_use]
     pub const fn new(originator: Originator, bug: Option<Bug>) -> Self {
-        Eager {
+        EagerMulticast {
             originator,
             bug,
             ids: MsgIdGenerator::new(),
@@ -82,7 +82,7 @@ impl<P> Eager<P> {
     }
 }
 
-impl<P: Payload> Protocol for Eager<P> {
+impl<P: Payload> Protocol for EagerMulticast<P> {
     type Offers = MulticastPort<P, Reliable>;
     type Needs = MulticastPort<DataMessage<P>, BestEffort>;
     type Timer = Never;
@@ -100,7 +100,7 @@ impl<P: Payload> Protocol for Eager<P> {
     }
 }
 
-impl<P: Payload> Eager<P> {
+impl<P: Payload> EagerMulticast<P> {
     fn on_multicast(&mut self, payload: P, fx: &mut impl Effects<Self>) {
         let id = self.ids.next(fx.me());
         let data = DataMessage { id, payload };
@@ -136,7 +136,7 @@ pub(super) const DELIVERED_VIA_RELAY: MarkInfo = MarkInfo {
 /// The settings of `EagerMulticast`.
 #[derive(Clone, Copy, Debug, macros::Settings)]
 #[marks(DELIVERED_VIA_RELAY)]
-pub struct EagerSettings {
+pub struct EagerMulticastSettings {
     /// Whether a node relays a message on first receipt.
     #[setting(name = "relay", default = true)]
     #[setting(from = bool, map = (!bug).then_some(Bug::NeverRelays))]
@@ -146,7 +146,7 @@ pub struct EagerSettings {
     originator: Originator,
 }
 
-impl ProtocolSpec for EagerSettings {
+impl ProtocolSpec for EagerMulticastSettings {
     const INFO: ProtocolInfo = ProtocolInfo {
         name: "EagerMulticast",
         description: "reliable multicast: relay each message on first receipt",
@@ -155,7 +155,7 @@ impl ProtocolSpec for EagerSettings {
             MessageCost::new("n*n-1", "n*(n+1)", "1").arguments("originator: Textbook"),
         ]),
         source: "CGR 3.3",
-        layers: &["Eager", "Basic"],
+        layers: &["EagerMulticast", "BestEffortMulticast"],
         ..ProtocolInfo::DEFAULT
     };
     type Port = MulticastPort<Text, Reliable>;
@@ -163,7 +163,7 @@ impl ProtocolSpec for EagerSettings {
     type Links = Reliable;
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {
-        Eager::new(self.originator, self.bug).over(Basic::new())
+        EagerMulticast::new(self.originator, self.bug).over(BestEffortMulticast::new())
     }
 }
 
@@ -183,7 +183,7 @@ mod tests {
     /// RB2 No duplication: a duplicate has no effect.
     #[test]
     fn delivers_and_relays_once() {
-        let mut harness = TestHarness::new(Eager::new(Originator::Immediate, None));
+        let mut harness = TestHarness::new(EagerMulticast::new(Originator::Immediate, None));
         let first = harness.boot().indication(delivery_from(1, message(1))).effects();
         let delivered = Effect::Indicate(Deliver { origin: NodeId(1), payload: 7 });
         assert_eq!(first, [delivered, Effect::Request(Multicast(message(1)))]);
@@ -196,18 +196,18 @@ mod tests {
         let delivered = Effect::Indicate(Deliver { origin: NodeId(0), payload: 7 });
         let sent = Effect::Request(Multicast(message(0)));
 
-        let mut immediate = TestHarness::new(Eager::new(Originator::Immediate, None));
+        let mut immediate = TestHarness::new(EagerMulticast::new(Originator::Immediate, None));
         assert_eq!(immediate.request(Multicast(7)).effects(), [delivered.clone(), sent.clone()]);
         assert_eq!(immediate.indication(delivery_from(0, message(0))).effects(), []);
 
-        let mut literal = TestHarness::new(Eager::new(Originator::Textbook, None));
+        let mut literal = TestHarness::new(EagerMulticast::new(Originator::Textbook, None));
         assert_eq!(literal.request(Multicast(7)).effects(), core::slice::from_ref(&sent));
         assert_eq!(literal.indication(delivery_from(0, message(0))).effects(), [delivered, sent]);
     }
 
     #[test]
     fn marks_message_first_received_from_relay() {
-        let mut harness = TestHarness::new(Eager::new(Originator::Immediate, None));
+        let mut harness = TestHarness::new(EagerMulticast::new(Originator::Immediate, None));
         assert_eq!(
             harness.indication(delivery_from(2, message(1))).marks(),
             ["delivered_via_relay"]

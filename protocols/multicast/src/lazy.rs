@@ -21,12 +21,12 @@ use core::marker::PhantomData;
 
 use base::seen::SeenSet;
 use detectors::{
-    Accurate, Detector, DetectorEvent, ExcludeOnTimeout, HeartbeatMessage, PROCESS_DETECTED,
+    Accurate, Detector, DetectorEvent, HeartbeatMessage, PROCESS_DETECTED, PerfectDetector,
 };
 use kernel::prelude::*;
 use kernel::text::Text;
 
-use super::Basic;
+use super::BestEffortMulticast;
 use super::eager::{DELIVERED_VIA_RELAY, DataMessage};
 use crate::{BestEffort, Deliver, Multicast, MulticastPort, Reliable};
 
@@ -34,7 +34,7 @@ use crate::{BestEffort, Deliver, Multicast, MulticastPort, Reliable};
 ///
 /// Records the mark `delivered_via_relay` when a message is first received from a relay.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct Lazy<P, G> {
+pub struct LazyMulticast<P, G> {
     ids: MsgIdGenerator,
     delivered: SeenSet,
     /// Delivered messages, kept for relaying in case their origin crashes.
@@ -43,11 +43,11 @@ pub struct Lazy<P, G> {
     lower_guarantee: PhantomData<fn() -> G>,
 }
 
-impl<P, G> Lazy<P, G> {
+impl<P, G> LazyMulticast<P, G> {
     /// Creates the layer with no delivered messages.
     #[must_use]
     pub const fn new() -> Self {
-        Lazy {
+        LazyMulticast {
             ids: MsgIdGenerator::new(),
             delivered: SeenSet::new(),
             retained: BTreeMap::new(),
@@ -57,13 +57,13 @@ impl<P, G> Lazy<P, G> {
     }
 }
 
-impl<P, G> Default for Lazy<P, G> {
+impl<P, G> Default for LazyMulticast<P, G> {
     fn default() -> Self {
-        Lazy::new()
+        LazyMulticast::new()
     }
 }
 
-impl<P: Payload, G: AtLeast<BestEffort>> Protocol for Lazy<P, G> {
+impl<P: Payload, G: AtLeast<BestEffort>> Protocol for LazyMulticast<P, G> {
     type Offers = MulticastPort<P, Reliable>;
     type Needs = EitherPort<MulticastPort<DataMessage<P>, G>, Detector<Accurate>>;
     type Timer = Never;
@@ -86,7 +86,7 @@ impl<P: Payload, G: AtLeast<BestEffort>> Protocol for Lazy<P, G> {
     }
 }
 
-impl<P: Payload, G: AtLeast<BestEffort>> Lazy<P, G> {
+impl<P: Payload, G: AtLeast<BestEffort>> LazyMulticast<P, G> {
     fn on_multicast(&mut self, payload: P, fx: &mut impl Effects<Self>) {
         let id = self.ids.next(fx.me());
         fx.request(Either::Left(Multicast(DataMessage { id, payload })));
@@ -124,19 +124,19 @@ impl<P: Payload, G: AtLeast<BestEffort>> Lazy<P, G> {
 /// The settings of `LazyMulticast`.
 #[derive(Clone, Copy, Debug, macros::Settings)]
 #[marks(PROCESS_DETECTED, DELIVERED_VIA_RELAY)]
-pub struct LazySettings {
+pub struct LazyMulticastSettings {
     /// Period of the failure detector; a node that does not respond within it is declared crashed.
     #[setting(name = "detect_every", default = "1s", positive, vary = ["500ms"])]
     detection_period: SimDuration,
 }
 
-impl ProtocolSpec for LazySettings {
+impl ProtocolSpec for LazyMulticastSettings {
     const INFO: ProtocolInfo = ProtocolInfo {
         name: "LazyMulticast",
         description: "reliable multicast: relay only the messages of crashed senders",
         messages: MessageComplexity::Exact(&[MessageCost::new("n-1", "n", "1").kinds(&["Data"])]),
         source: "CGR 3.2",
-        layers: &["Lazy", "Basic", "ExcludeOnTimeout"],
+        layers: &["LazyMulticast", "BestEffortMulticast", "PerfectDetector"],
         is_synchronous: true,
         template: Template::LONG_DEADLINE,
         ..ProtocolInfo::DEFAULT
@@ -146,8 +146,8 @@ impl ProtocolSpec for LazySettings {
     type Links = Reliable;
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {
-        let detector = ExcludeOnTimeout::new(self.detection_period);
-        Lazy::new().over(Basic::new().beside(detector))
+        let detector = PerfectDetector::new(self.detection_period);
+        LazyMulticast::new().over(BestEffortMulticast::new().beside(detector))
     }
 }
 
@@ -156,7 +156,7 @@ mod tests {
     use super::*;
     use kernel::test_harness::TestHarness;
 
-    type Layer = Lazy<u8, BestEffort>;
+    type Layer = LazyMulticast<u8, BestEffort>;
     type LowerIndication = Either<Deliver<DataMessage<u8>>, DetectorEvent>;
 
     fn message(origin: u32, seq: u32) -> DataMessage<u8> {

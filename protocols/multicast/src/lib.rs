@@ -9,60 +9,60 @@
 //! Each layer declares the port that it needs, so the compiler checks that a stack is valid:
 //!
 //! ```
-//! use detectors::ExcludeOnTimeout;
+//! use detectors::PerfectDetector;
 //! use base::link::AssumedLink;
-//! use multicast::{AllAck, Basic, MajorityAck};
+//! use multicast::{UniformAllAck, BestEffortMulticast, UniformMajorityAck};
 //! use kernel::prelude::*;
 //!
 //! fn node(_: impl Node) {}
 //!
-//! node(MajorityAck::<u8, _>::new().over(Basic::new()).over(AssumedLink::<_, Reliable>::new()));
-//! let detector = ExcludeOnTimeout::new(SimDuration::from_secs(1));
-//! node(AllAck::<u8, _>::new().over(Basic::new().beside(detector)).over(AssumedLink::<_, Reliable>::new()));
+//! node(UniformMajorityAck::<u8, _>::new().over(BestEffortMulticast::new()).over(AssumedLink::<_, Reliable>::new()));
+//! let detector = PerfectDetector::new(SimDuration::from_secs(1));
+//! node(UniformAllAck::<u8, _>::new().over(BestEffortMulticast::new().beside(detector)).over(AssumedLink::<_, Reliable>::new()));
 //! ```
 //!
 //! Majority-ack multicast needs a multicast layer below it, not a link:
 //!
 //! ```compile_fail,E0271
 //! use base::link::AssumedLink;
-//! use multicast::{BestEffort, MajorityAck};
+//! use multicast::{BestEffort, UniformMajorityAck};
 //! use kernel::prelude::*;
 //!
-//! let stack = MajorityAck::<u8, BestEffort>::new().over(AssumedLink::<_, Reliable>::new());
+//! let stack = UniformMajorityAck::<u8, BestEffort>::new().over(AssumedLink::<_, Reliable>::new());
 //! ```
 //!
 //! Basic multicast needs reliable links, not fair-loss links:
 //!
 //! ```compile_fail,E0277
-//! use multicast::Basic;
+//! use multicast::BestEffortMulticast;
 //! use kernel::prelude::*;
 //!
 //! fn node(_: impl Node) {}
 //!
-//! node(Basic::<u8, FairLoss>::new());
+//! node(BestEffortMulticast::<u8, FairLoss>::new());
 //! ```
 //!
 //! All-ack multicast needs a failure detector:
 //!
 //! ```compile_fail,E0271
-//! use multicast::{AllAck, Basic, BestEffort};
+//! use multicast::{UniformAllAck, BestEffortMulticast, BestEffort};
 //! use kernel::prelude::*;
 //!
-//! let stack = AllAck::<u8, BestEffort>::new().over(Basic::<_, Reliable>::new());
+//! let stack = UniformAllAck::<u8, BestEffort>::new().over(BestEffortMulticast::<_, Reliable>::new());
 //! ```
 //!
 //! The failure detector must be perfect, not just eventually perfect:
 //!
 //! ```compile_fail,E0271
 //! use detectors::{Detector, EventuallyAccurate};
-//! use multicast::{AllAck, Basic, BestEffort};
+//! use multicast::{UniformAllAck, BestEffortMulticast, BestEffort};
 //! use kernel::prelude::*;
 //!
 //! fn beside<D>(detector: D)
 //! where
 //!     D: Protocol<Offers = Detector<EventuallyAccurate>, Needs = Link<u8, Reliable>>,
 //! {
-//!     let stack = AllAck::<u8, BestEffort>::new().over(Basic::new().beside(detector));
+//!     let stack = UniformAllAck::<u8, BestEffort>::new().over(BestEffortMulticast::new().beside(detector));
 //! }
 //! ```
 //!
@@ -90,17 +90,17 @@ mod port;
 mod port_spec;
 pub mod property;
 
-pub use all_ack::{AllAck, AllAckSettings};
+pub use all_ack::{UniformAllAck, UniformAllAckSettings};
 pub use any::{AnyMulticast, AnyMulticastMessage, MulticastKind};
-pub use basic::{Basic, BestEffortSettings};
+pub use basic::{BestEffortMulticast, BestEffortMulticastSettings};
 pub use byzantine::{
-    AuthenticatedEcho, DoubleEcho, DoubleEchoBug, DoubleEchoMessage, DoubleEchoSettings,
-    EchoMessage, EchoSettings, SignedEcho, SignedEchoMessage, SignedEchoSettings,
+    AuthenticatedEcho, AuthenticatedEchoSettings, Bracha, BrachaSettings, DoubleEchoBug,
+    DoubleEchoMessage, EchoMessage, SignedEcho, SignedEchoMessage, SignedEchoSettings,
 };
-pub use eager::{Bug as EagerBug, DataMessage, Eager, EagerSettings, Originator};
+pub use eager::{Bug as EagerBug, DataMessage, EagerMulticast, EagerMulticastSettings, Originator};
 pub use ip::IpMulticast;
-pub use lazy::{Lazy, LazySettings};
-pub use majority_ack::{MajorityAck, MajorityAckSettings};
+pub use lazy::{LazyMulticast, LazyMulticastSettings};
+pub use majority_ack::{UniformMajorityAck, UniformMajorityAckSettings};
 pub use port::{
     BestEffort, ByzantineReliable, CausalOrder, Consistent, Deliver, FifoOrder, Multicast,
     MulticastPort, Probabilistic, Reliable, TotalOrder, Uniform,

@@ -18,33 +18,33 @@ use core::marker::PhantomData;
 use kernel::prelude::*;
 use kernel::text::Text;
 
-use super::Basic;
+use super::BestEffortMulticast;
 use super::ack_tracker::AckTracker;
 use super::eager::DataMessage;
 use crate::{BestEffort, Deliver, Multicast, MulticastPort, Uniform};
 
 /// The majority-ack uniform reliable multicast layer of one process.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct MajorityAck<P, G> {
+pub struct UniformMajorityAck<P, G> {
     acks: AckTracker<P>,
     lower_guarantee: PhantomData<fn() -> G>,
 }
 
-impl<P: Payload, G> MajorityAck<P, G> {
+impl<P: Payload, G> UniformMajorityAck<P, G> {
     /// Creates the layer with no pending messages.
     #[must_use]
     pub const fn new() -> Self {
-        MajorityAck { acks: AckTracker::new(), lower_guarantee: PhantomData }
+        UniformMajorityAck { acks: AckTracker::new(), lower_guarantee: PhantomData }
     }
 }
 
-impl<P: Payload, G> Default for MajorityAck<P, G> {
+impl<P: Payload, G> Default for UniformMajorityAck<P, G> {
     fn default() -> Self {
-        MajorityAck::new()
+        UniformMajorityAck::new()
     }
 }
 
-impl<P: Payload, G: AtLeast<BestEffort>> Protocol for MajorityAck<P, G> {
+impl<P: Payload, G: AtLeast<BestEffort>> Protocol for UniformMajorityAck<P, G> {
     type Offers = MulticastPort<P, Uniform>;
     type Needs = MulticastPort<DataMessage<P>, G>;
     type Timer = Never;
@@ -65,7 +65,7 @@ impl<P: Payload, G: AtLeast<BestEffort>> Protocol for MajorityAck<P, G> {
     }
 }
 
-impl<P: Payload, G: AtLeast<BestEffort>> MajorityAck<P, G> {
+impl<P: Payload, G: AtLeast<BestEffort>> UniformMajorityAck<P, G> {
     fn on_data(&mut self, from: NodeId, data: DataMessage<P>, fx: &mut impl Effects<Self>) {
         let (id, nodes) = (data.id, fx.nodes());
         if self.acks.acknowledge(from, &data) {
@@ -81,15 +81,15 @@ impl<P: Payload, G: AtLeast<BestEffort>> MajorityAck<P, G> {
 
 /// The settings of `UniformMajorityAck`, which has no parameters.
 #[derive(Clone, Copy, Debug, macros::Settings)]
-pub struct MajorityAckSettings;
+pub struct UniformMajorityAckSettings;
 
-impl ProtocolSpec for MajorityAckSettings {
+impl ProtocolSpec for UniformMajorityAckSettings {
     const INFO: ProtocolInfo = ProtocolInfo {
         name: "UniformMajorityAck",
         description: "uniform reliable multicast: deliver once a majority has relayed",
         messages: MessageComplexity::Exact(&[MessageCost::new("n*(n-1)", "n*n", "2")]),
         source: "CGR 3.5",
-        layers: &["MajorityAck", "Basic"],
+        layers: &["UniformMajorityAck", "BestEffortMulticast"],
         ..ProtocolInfo::DEFAULT
     };
     type Port = MulticastPort<Text, Uniform>;
@@ -101,7 +101,7 @@ impl ProtocolSpec for MajorityAckSettings {
     }
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {
-        MajorityAck::new().over(Basic::new())
+        UniformMajorityAck::new().over(BestEffortMulticast::new())
     }
 }
 
@@ -110,7 +110,7 @@ mod tests {
     use super::*;
     use kernel::test_harness::TestHarness;
 
-    type Layer = MajorityAck<u8, BestEffort>;
+    type Layer = UniformMajorityAck<u8, BestEffort>;
 
     fn message(origin: u32) -> DataMessage<u8> {
         DataMessage { id: MsgId::new(NodeId(origin), 0), payload: 7 }

@@ -17,7 +17,7 @@ use crate::{Multicast, MulticastPort};
 #[derive(macros::Settings)]
 pub enum Operation {
     /// Send a message to the whole group.
-    #[setting(positional)]
+    #[setting(omit_names)]
     Multicast {
         /// Message payload.
         payload: Text,

@@ -7,7 +7,9 @@ use kernel::prelude::*;
 use kernel::property::CheckResult;
 use kernel::text::Text;
 use multicast::property::checker;
-use multicast::{Basic, Eager, Multicast, MulticastPort, Originator, Reliable};
+use multicast::{
+    BestEffortMulticast, EagerMulticast, Multicast, MulticastPort, Originator, Reliable,
+};
 
 use super::mutants::WithByzantineNode;
 
@@ -39,8 +41,8 @@ impl Protocol for ActivateAdversary {
     }
 }
 
-fn eager() -> Eager<Text> {
-    Eager::new(Originator::Immediate, None)
+fn eager() -> EagerMulticast<Text> {
+    EagerMulticast::new(Originator::Immediate, None)
 }
 
 /// Runs four processes, of which node 0 multicasts once. Returns the violated properties and the outcome. The checkers
@@ -65,7 +67,7 @@ fn run<P: Node<Offers = Port>>(program: impl Fn(NodeId) -> P) -> (Vec<&'static s
 
 fn run_with_byzantine_sender(behaviors: &[ByzantineBehavior]) -> (Vec<&'static str>, SimOutcome) {
     run(|node| {
-        let honest = eager().over(Basic::new());
+        let honest = eager().over(BestEffortMulticast::new());
         let process = match node {
             NodeId(0) => Byzantine::new(honest, behaviors.to_vec()),
             _ => Byzantine::honest(honest),
@@ -79,7 +81,7 @@ fn run_with_byzantine_sender(behaviors: &[ByzantineBehavior]) -> (Vec<&'static s
 fn wrapper_does_not_affect_honest_process() {
     let (violated, wrapped) = run_with_byzantine_sender(&[]);
     let (_, plain) = run(|_| {
-        let honest = eager().over(Basic::new());
+        let honest = eager().over(BestEffortMulticast::new());
         ActivateAdversary.over(honest).over(AssumedLink::<_, Reliable>::new())
     });
     assert_eq!(violated, [""; 0]);

@@ -11,8 +11,8 @@ use kernel::random::Delay;
 use kernel::text::Text;
 use multicast::property::{Guarantees, checker};
 use multicast::{
-    AuthenticatedEcho, ByzantineReliable, Deliver, DoubleEcho, DoubleEchoBug, Multicast,
-    MulticastPort, SignedEcho,
+    AuthenticatedEcho, Bracha, ByzantineReliable, Deliver, DoubleEchoBug, Multicast, MulticastPort,
+    SignedEcho,
 };
 
 /// Seeds that each test runs.
@@ -91,8 +91,8 @@ fn silent(to: &[u32]) -> ByzantineBehavior {
     ByzantineBehavior::Silent { kinds: vec![], to: to.iter().copied().map(NodeId).collect() }
 }
 
-fn bracha(f: u32, quorum: Option<u32>) -> DoubleEcho<Text> {
-    DoubleEcho::new(Quorums::new(Some(f), quorum), None)
+fn bracha(f: u32, quorum: Option<u32>) -> Bracha<Text> {
+    Bracha::new(Quorums::new(Some(f), quorum), None)
 }
 
 fn signed_echo(f: u32, scheme: SignatureScheme) -> SignedEcho<Text> {
@@ -197,8 +197,7 @@ fn one_silent_node_of_three_blocks_progress() {
 fn missing_amplification_violates_only_totality() {
     let cluster = Cluster { nodes: 4, byzantine_nodes: &[0], behavior: &silent(&[1]) };
     for seed in SEEDS {
-        let run_with =
-            |bug| cluster.run(seed, || DoubleEcho::new(Quorums::new(Some(1), None), bug));
+        let run_with = |bug| cluster.run(seed, || Bracha::new(Quorums::new(Some(1), None), bug));
         assert_eq!(
             run_with(Some(DoubleEchoBug::NeverAmplifies)).violations,
             ["totality"],

@@ -10,10 +10,10 @@ use engine::sim::{Action, Fault, FaultDuration, Setup, Sim, Trigger};
 use kernel::prelude::*;
 use kernel::property::CheckResult;
 use kernel::random::Delay;
+use multicast::clocked::ClockedMulticast;
 use multicast::clocked::Request;
-use multicast::clocked::Timestamping;
 use multicast::clocked::property::{assertable, checker};
-use multicast::{Basic, BestEffort, Multicast};
+use multicast::{BestEffort, BestEffortMulticast, Multicast};
 use proptest::prelude::{Strategy, any, prop_assert, prop_assert_eq, proptest};
 
 /// A clock that ignores received timestamps and counts only local events.
@@ -84,8 +84,8 @@ fn violated_properties<C: Clock>(clock: C, lag: SimDuration) -> Vec<&'static str
         });
     }
     let mut sim = Sim::new(setup, |_| {
-        Timestamping::new(clock.clone())
-            .over(IdentityLink::new().beside(Basic::<_, Reliable>::new()))
+        ClockedMulticast::new(clock.clone())
+            .over(IdentityLink::new().beside(BestEffortMulticast::<_, Reliable>::new()))
             .over(AssumedLink::new())
     });
     for (at, node, payload) in [(100, 0, 1), (200, 1, 2), (200, 2, 3), (300, 0, 4)] {

@@ -5,7 +5,9 @@ use engine::sim::{Fault, Setup, Sim, Trigger};
 use kernel::prelude::*;
 use kernel::property::{CheckResult, Moment, Observation, Property, Quiescence, RunEnd, Violation};
 use multicast::property::{Guarantees, checker};
-use multicast::{Basic, Deliver, Eager, Multicast, MulticastPort, Originator, Reliable};
+use multicast::{
+    BestEffortMulticast, Deliver, EagerMulticast, Multicast, MulticastPort, Originator, Reliable,
+};
 
 /// A bug injected by a layer that wraps a correct multicast.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -104,8 +106,8 @@ fn violations_for_bug(bug: Bug) -> Vec<&'static str> {
     let byzantine = (bug == Bug::DeliversConflictingPayloads).then_some(NodeId(0));
     violated_properties(None, byzantine, |_| {
         Mutant { bug, done: false }
-            .over(Eager::new(Originator::Immediate, None))
-            .over(Basic::<_, Reliable>::new())
+            .over(EagerMulticast::new(Originator::Immediate, None))
+            .over(BestEffortMulticast::<_, Reliable>::new())
             .over(AssumedLink::new())
     })
 }
@@ -164,8 +166,8 @@ fn each_mutant_is_caught_by_exactly_its_property() {
 fn delivery_by_crashed_process_violates_only_uniform_agreement() {
     let crash = Fault::crash(0, NodeId(0), Trigger::AfterSends(NodeId(0), 0));
     let program = |_| {
-        Eager::new(Originator::Immediate, None)
-            .over(Basic::<_, Reliable>::new())
+        EagerMulticast::new(Originator::Immediate, None)
+            .over(BestEffortMulticast::<_, Reliable>::new())
             .over(AssumedLink::new())
     };
     assert_eq!(violated_properties(Some(crash), None, program), ["uniform_agreement"]);

@@ -7,12 +7,13 @@ use kernel::prelude::*;
 use kernel::property::CheckResult;
 use kernel::random::Delay;
 use multicast::order::{
-    CausalPast, CausalWaiting, FifoBySequence, FixedSequencer, Isis, LamportOrder, SequencerVariant,
+    CausalMulticast, CausalPastMulticast, FifoMulticast, IsisMulticast, LamportMulticast,
+    SequencerMulticast, SequencerVariant,
 };
 use multicast::property::{Guarantees, checker};
 use multicast::{
-    AnyMulticast, Basic, BestEffort, CausalOrder, Deliver, FifoOrder, Multicast, MulticastKind,
-    MulticastPort, Reliable, TotalOrder,
+    AnyMulticast, BestEffort, BestEffortMulticast, CausalOrder, Deliver, FifoOrder, Multicast,
+    MulticastKind, MulticastPort, Reliable, TotalOrder,
 };
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
@@ -146,11 +147,11 @@ where
 }
 
 fn basic() -> impl Node<Offers = MulticastPort<u32, BestEffort>> {
-    Basic::<u32, Reliable>::new().over(AssumedLink::new())
+    BestEffortMulticast::<u32, Reliable>::new().over(AssumedLink::new())
 }
 
 fn fifo(underlying: MulticastKind) -> impl Node<Offers = MulticastPort<u32, FifoOrder>> {
-    FifoBySequence::<u32, Reliable>::new()
+    FifoMulticast::<u32, Reliable>::new()
         .over(AnyMulticast::new(underlying))
         .over(AssumedLink::new())
 }
@@ -158,27 +159,31 @@ fn fifo(underlying: MulticastKind) -> impl Node<Offers = MulticastPort<u32, Fifo
 fn causal_waiting(
     underlying: MulticastKind,
 ) -> impl Node<Offers = MulticastPort<u32, CausalOrder>> {
-    CausalWaiting::<u32, Reliable>::new()
+    CausalMulticast::<u32, Reliable>::new()
         .over(AnyMulticast::new(underlying))
         .over(AssumedLink::new())
 }
 
 fn causal_past(underlying: MulticastKind) -> impl Node<Offers = MulticastPort<u32, CausalOrder>> {
-    CausalPast::<u32, Reliable>::new().over(AnyMulticast::new(underlying)).over(AssumedLink::new())
+    CausalPastMulticast::<u32, Reliable>::new()
+        .over(AnyMulticast::new(underlying))
+        .over(AssumedLink::new())
 }
 
 fn sequencer(variant: SequencerVariant) -> impl Node<Offers = MulticastPort<u32, TotalOrder>> {
     let below = IdentityLink::new().beside(AnyMulticast::new(MulticastKind::BestEffort));
-    FixedSequencer::<u32, BestEffort>::new(variant, NodeId(0)).over(below).over(AssumedLink::new())
+    SequencerMulticast::<u32, BestEffort>::new(variant, NodeId(0))
+        .over(below)
+        .over(AssumedLink::new())
 }
 
 fn isis() -> impl Node<Offers = MulticastPort<u32, TotalOrder>> {
     let below = IdentityLink::new().beside(AnyMulticast::new(MulticastKind::BestEffort));
-    Isis::<u32, BestEffort>::new().over(below).over(AssumedLink::new())
+    IsisMulticast::<u32, BestEffort>::new().over(below).over(AssumedLink::new())
 }
 
 fn lamport() -> impl Node<Offers = MulticastPort<u32, TotalOrder>> {
-    LamportOrder::<u32>::new().over(AssumedLink::new())
+    LamportMulticast::<u32>::new().over(AssumedLink::new())
 }
 
 const SEEDS: u64 = 200;

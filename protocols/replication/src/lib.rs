@@ -16,6 +16,7 @@ mod timestamp;
 pub use last_writer_wins::{LastWriterWins, LastWriterWinsSettings, Update};
 pub use port::{Atomic, EventuallyConsistent, ReadId, Register, RegisterOperation, Reply};
 pub use quorum::{
-    QuorumMessage, QuorumRegister, QuorumSettings, RequestTargets, StoredValue, Version, Versioned,
+    QuorumMessage, QuorumRegister, QuorumRegisterSettings, RequestTargets, StoredValue, Version,
+    Versioned,
 };
 pub use timestamp::{Timestamp, TimestampKind};

@@ -20,7 +20,7 @@ use crate::{Register, RegisterOperation};
 #[derive(macros::Settings)]
 pub enum Operation {
     /// Write a value to the register.
-    #[setting(positional)]
+    #[setting(omit_names)]
     Write {
         /// Value to write.
         value: Text,
@@ -31,6 +31,25 @@ pub enum Operation {
 
 impl<G: Guarantees> PortSpec for Register<Text, G> {
     type Operation = Operation;
+
+    const RESULT_KINDS: &'static [&'static str] = &["Value"];
+
+    fn output_fields(reply: &Reply<Text>) -> impl serde::Serialize {
+        #[derive(serde::Serialize)]
+        #[serde(untagged)]
+        enum Fields<'a> {
+            Value(Option<&'a Text>),
+            Siblings(&'a [Text]),
+        }
+
+        match reply {
+            Reply::Wrote(value) => Fields::Value(Some(value)),
+            Reply::Value(_, values) | Reply::Changed(values) if values.len() > 1 => {
+                Fields::Siblings(values)
+            }
+            Reply::Value(_, values) | Reply::Changed(values) => Fields::Value(values.first()),
+        }
+    }
 
     const SAMPLE_OPERATIONS: &'static [Variation] =
         &[Variation::of(&[r#"Write("extra {n}")"#, "Read"])];

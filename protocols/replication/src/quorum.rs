@@ -123,7 +123,7 @@ impl<V: Payload> Disk for StoredValue<V> {
 /// Quorum register settings. All replicas must use the same values.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
 #[marks(register_message_rejected = "a node received an unexpected message")]
-pub struct QuorumSettings {
+pub struct QuorumRegisterSettings {
     /// Read quorum size. Default: a majority.
     #[setting(name = "read", range = 1..=u32::MAX)]
     #[setting(map = read_quorum.filter(|size| reader.has_nodes("read", u64::from(*size))))]
@@ -159,7 +159,7 @@ pub enum RequestTargets {
 /// Marks `register_message_rejected` when it drops an invalid message.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct QuorumRegister<V, Q> {
-    settings: QuorumSettings,
+    settings: QuorumRegisterSettings,
     /// In-memory copy of the value on disk.
     stored: StoredValue<V>,
     /// Pending operations. The first one is in progress.
@@ -185,7 +185,7 @@ enum Phase<V> {
 impl<V, Q> QuorumRegister<V, Q> {
     /// Creates a replica with no value.
     #[must_use]
-    pub const fn new(settings: QuorumSettings) -> Self {
+    pub const fn new(settings: QuorumRegisterSettings) -> Self {
         QuorumRegister {
             settings,
             stored: StoredValue(None),
@@ -378,7 +378,7 @@ impl<V: Payload, Q: AtLeast<Reliable>> QuorumRegister<V, Q> {
     }
 }
 
-impl ProtocolSpec for QuorumSettings {
+impl ProtocolSpec for QuorumRegisterSettings {
     const INFO: ProtocolInfo = ProtocolInfo {
         name: "QuorumRegister",
         description: "linearizable register with read and write quorums (ABD)",
@@ -424,7 +424,7 @@ mod tests {
     type Replica = QuorumRegister<char, Reliable>;
     type Message = QuorumMessage<char>;
 
-    const SETTINGS: QuorumSettings = QuorumSettings {
+    const SETTINGS: QuorumRegisterSettings = QuorumRegisterSettings {
         read_quorum: None,
         write_quorum: None,
         write_back: true,
@@ -481,7 +481,7 @@ mod tests {
     #[test]
     fn read_writes_back_value_before_returning() {
         for write_back in [true, false] {
-            let settings = QuorumSettings { write_back, ..SETTINGS };
+            let settings = QuorumRegisterSettings { write_back, ..SETTINGS };
             let mut harness = TestHarness::new(Replica::new(settings));
             harness.boot().request(RegisterOperation::Read(crate::ReadId::default())).effects();
             receive(&mut harness, 0, Message::QueryResponse(1, None));
@@ -502,8 +502,11 @@ mod tests {
     /// A read can use partial quorums, as in Dynamo-style systems.
     #[test]
     fn read_can_query_exactly_one_quorum() {
-        let settings =
-            QuorumSettings { read_quorum: Some(2), targets: RequestTargets::Quorum, ..SETTINGS };
+        let settings = QuorumRegisterSettings {
+            read_quorum: Some(2),
+            targets: RequestTargets::Quorum,
+            ..SETTINGS
+        };
         let mut harness = TestHarness::new(Replica::new(settings));
         harness.as_node(NodeId(0), 5).choices(&[2]);
         let queries =

@@ -187,7 +187,7 @@ enum BalancingKind {
     First,
     RoundRobin,
     Random,
-    #[setting(positional)]
+    #[setting(omit_names)]
     Least {
         /// Number of servers to sample.
         #[setting(default = 2, range = 1..=MAX_COUNT)]

@@ -41,7 +41,7 @@ const fn fenced_request(request: FencedRequest) -> Request {
 #[derive(macros::Settings)]
 pub enum Operation {
     /// Call a server, which should execute the request once.
-    #[setting(positional)]
+    #[setting(omit_names)]
     Call {
         /// Procedure to call.
         request: Procedure,
@@ -52,7 +52,7 @@ pub enum Operation {
 #[derive(macros::Settings)]
 pub enum Procedure {
     /// Add to the counter.
-    #[setting(positional)]
+    #[setting(omit_names)]
     Add {
         /// Amount to add. Default: 1.
         by: Option<i32>,
@@ -60,13 +60,13 @@ pub enum Procedure {
     /// Read the counter.
     Read,
     /// Read a register.
-    #[setting(positional)]
+    #[setting(omit_names)]
     Get {
         /// Key of the register.
         key: Text,
     },
     /// Write a register.
-    #[setting(positional)]
+    #[setting(omit_names)]
     Put {
         /// Key of the register.
         key: Text,
@@ -84,7 +84,7 @@ pub enum Procedure {
         value: Text,
     },
     /// Read a register, and then write it with `CompareAndSet`.
-    #[setting(positional)]
+    #[setting(omit_names)]
     Update {
         /// Key of the register.
         key: Text,
@@ -92,7 +92,7 @@ pub enum Procedure {
         value: Text,
     },
     /// Credit an account.
-    #[setting(positional)]
+    #[setting(omit_names)]
     Deposit {
         /// Account name.
         account: Text,
@@ -101,7 +101,7 @@ pub enum Procedure {
         amount: u64,
     },
     /// Debit an account.
-    #[setting(positional)]
+    #[setting(omit_names)]
     Withdraw {
         /// Account name.
         account: Text,
@@ -110,7 +110,7 @@ pub enum Procedure {
         amount: u64,
     },
     /// Move money between two accounts.
-    #[setting(positional)]
+    #[setting(omit_names)]
     Transfer {
         /// Account to debit.
         from: Text,
@@ -121,7 +121,7 @@ pub enum Procedure {
         amount: u64,
     },
     /// Read the balance of an account.
-    #[setting(positional)]
+    #[setting(omit_names)]
     Balance {
         /// Account name.
         account: Text,
@@ -173,6 +173,8 @@ impl Procedure {
 
 impl PortSpec for Rpc<ExampleServices> {
     type Operation = Operation;
+
+    const RESULT_KINDS: &'static [&'static str] = &["Finished"];
 
     const SAMPLE_OPERATIONS: &'static [Variation] = &[Variation::of(&[
         "Call(Add)",

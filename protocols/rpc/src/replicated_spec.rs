@@ -2,7 +2,7 @@
 
 use base::linearizability::SequentialSpec;
 use base::link::{IdentityLink, SharedLink};
-use consensus::raft::{Message as LogMessage, Raft, ReadMode, Settings as RaftSettings};
+use consensus::raft::{Message as LogMessage, Raft, ReadMode, Settings as RaftConfig};
 use kernel::prelude::*;
 
 use super::server_state::Idempotency;
@@ -23,7 +23,7 @@ const DEFAULT_POLICY: CallPolicy = CallPolicy {
 #[derive(Clone, Debug, macros::Settings)]
 #[settings(validate = Self::validate)]
 #[marks(
-    ..RaftSettings::MARKS,
+    ..RaftConfig::MARKS,
     timed_out = "an attempt timed out",
     retry_succeeded = "a call succeeded after a retry",
     deadline_passed = "a client abandoned a call at its deadline",
@@ -48,7 +48,7 @@ pub struct ReplicatedServiceSettings {
     #[setting(default = 1000, range = 1..=u64::MAX, vary = [1, 2, 5])]
     compact_every: u64,
     /// Raft settings of the servers.
-    raft: RaftSettings,
+    raft: RaftConfig,
     /// Method for linearizable reads: ReadIndex confirms leadership with a majority, and Lease relies on clocks.
     #[setting(name = "reads", default = ReadIndex, vary = [Lease])]
     read_mode: ReadMode,
@@ -103,7 +103,7 @@ impl ProtocolSpec for ReplicatedServiceSettings {
             )
             .offering();
         }
-        let settings = RaftSettings {
+        let settings = RaftConfig {
             members: Some(self.servers),
             read_mode: self.read_mode,
             lease_margin: self.lease_margin,

@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use crate::format::{Sources, file_value, is_fault_end_field};
+use crate::format::{Sources, file_value};
 use crate::syntax::raw::{Entry, RawRon, ShallowValue};
 use crate::syntax::tokens::{Token, Tokens};
 
@@ -87,7 +87,10 @@ fn replace(value: RawRon<'_>, path: &[&str], change: &Change) -> Option<(Range<u
     let field =
         format!("{key}: {}", rest.iter().rfold(leaf, |inner, key| format!("({key}: {inner})")));
     // `until` and `for` exclude each other.
-    match entries(value).iter().find(|it| is_fault_end_field(key) && is_fault_end_field(&it.key)) {
+    match entries(value)
+        .iter()
+        .find(|it| matches!([*key, &it.key], ["until", "for"] | ["for", "until"]))
+    {
         Some(other) => Some((other.span().range(), field)),
         None => append(value, b')', &field),
     }

@@ -7,7 +7,9 @@ mod edit;
 use std::collections::BTreeSet;
 use std::ops::Range;
 
-use crate::format::{FieldDoc, describe};
+use kernel::property::PropertyKind;
+
+use crate::format::{FieldDoc, MetricKind, describe};
 use crate::registry::{Registry, RegistryEntry};
 use crate::syntax::tokens::{Token, Tokens};
 
@@ -42,8 +44,11 @@ struct Scope<'t> {
     path: String,
     /// The name of the current field.
     field: Option<&'t str>,
-    /// The number of items before the current one.
+    /// The offset of the bracket.
+    start: usize,
+    /// The number of items before the current one, and of those without a name.
     position: usize,
+    positional: usize,
 }
 
 impl<'a> LanguageService<'a> {
@@ -79,32 +84,47 @@ impl<'a> LanguageService<'a> {
     fn suggest(&self, text: &str, start: usize) -> Option<Vec<Suggestion>> {
         // With a placeholder for the word, the last token shows whether the cursor is in a string or a comment.
         let prefix = format!("{}x", &text[..start]);
-        let (token, _) =
+        let (token, range) =
             Tokens::new(&prefix).last().filter(|(_, range)| range.end == prefix.len())?;
         let protocol = self.protocol(text, start);
         let scope = self.scope(&prefix, protocol)?;
         let path = self.value_path(&scope, protocol);
         if token == Token::Quoted {
-            return matches!(&*path, "scenario.expect" | "scenario.expect_violation")
-                .then(|| self.assertion_names(protocol));
+            let assertion = prefix.get(range.start + 1..start)?;
+            return match &*path {
+                "scenario.expect" => Some(assertion_words(protocol?, assertion)),
+                "scenario.expect_violation" => Some(Vec::from_iter(properties(protocol?, None))),
+                _ => None,
+            };
         }
         let mut suggestions = Vec::new();
         if scope.bracket == b'(' && scope.field.is_none() {
-            suggestions.extend(self.fields(&scope.path).filter(|(_, doc)| !doc.positional).map(
-                |(name, doc)| Suggestion {
-                    name: name.to_owned(),
-                    is_field: true,
-                    description: doc.doc,
-                    detail: match doc.default.as_deref() {
-                        None => format!("{}; required", doc.kind),
-                        Some("") => format!("{}; optional", doc.kind),
-                        Some(value) => format!("{}; default {value}", doc.kind),
-                    },
+            let present = named_arguments(text, scope.start, start);
+            let absent = self
+                .fields(&scope.path)
+                .skip(scope.positional)
+                .filter(|(name, _)| !present.contains(name));
+            suggestions.extend(absent.map(|(name, doc)| Suggestion {
+                name: name.to_owned(),
+                is_field: true,
+                description: doc.doc,
+                detail: match doc.default.as_deref() {
+                    None => format!("{}; required", doc.kind),
+                    Some("") => format!("{}; optional", doc.kind),
+                    Some(value) => format!("{}; default {value}", doc.kind),
                 },
-            ));
+            }));
         }
+        let unsupported = protocol
+            .filter(|_| path == "scenario.faults")
+            .map_or(&[][..], |it| it.info.unsupported_faults);
         for doc in self.docs.iter().filter(|it| it.path == path) {
-            let names = doc.options.iter().filter(|it| it.starts_with(char::is_alphabetic));
+            // The options of a node set are examples.
+            let names = doc.options.iter().filter_map(|it| it.split('(').next());
+            let names = names.filter(|it| {
+                it.starts_with(char::is_alphabetic)
+                    && unsupported.iter().all(|(name, _)| name != it)
+            });
             suggestions.extend(names.map(|name| self.describe_option(doc, name)));
         }
         Some(suggestions)
@@ -129,7 +149,7 @@ impl<'a> LanguageService<'a> {
     fn scope<'t>(&self, text: &'t str, protocol: Option<&RegistryEntry>) -> Option<Scope<'t>> {
         let (mut scopes, mut previous) = (Vec::<Scope<'t>>::new(), "");
         for (token, range) in Tokens::new(text) {
-            let word = &text[range];
+            let word = &text[range.clone()];
             match (token, scopes.last_mut()) {
                 (Token::Open(bracket), outer) => {
                     let path = match outer.map(|it| self.value_path(it, protocol)) {
@@ -139,11 +159,19 @@ impl<'a> LanguageService<'a> {
                         }
                         Some(path) => path,
                     };
-                    scopes.push(Scope { bracket, path, field: None, position: 0 });
+                    scopes.push(Scope {
+                        bracket,
+                        path,
+                        field: None,
+                        start: range.start,
+                        position: 0,
+                        positional: 0,
+                    });
                 }
                 (Token::Close(_), _) => _ = scopes.pop(),
                 (Token::Comma, Some(scope)) => {
-                    (scope.field, scope.position) = (None, scope.position + 1)
+                    scope.positional += usize::from(scope.field.take().is_none());
+                    scope.position += 1;
                 }
                 (Token::Word, Some(scope)) if word == ":" => scope.field = Some(previous),
                 _ => (),
@@ -167,14 +195,15 @@ impl<'a> LanguageService<'a> {
                 let mut fields = self.fields(path);
                 let found = match field {
                     Some(field) => fields.find(|(name, _)| *name == field),
-                    None => fields.nth(scope.position).filter(|(_, doc)| {
-                        doc.positional
-                            || scope.position == 0
-                                && path
-                                    .rsplit('.')
-                                    .next()
-                                    .is_some_and(|it| it.starts_with(char::is_uppercase))
-                    }),
+                    None => {
+                        let is_constructor = path
+                            .rsplit('.')
+                            .next()
+                            .is_some_and(|it| it.starts_with(char::is_uppercase));
+                        fields
+                            .nth(scope.position)
+                            .filter(|_| is_constructor && scope.position == scope.positional)
+                    }
                 };
                 found.map(|(_, doc)| doc.path.clone()).unwrap_or_default()
             }
@@ -225,29 +254,99 @@ impl<'a> LanguageService<'a> {
                 .unwrap_or_default(),
         }
     }
+}
 
-    /// Returns the properties and marks of a protocol, and all metrics.
-    fn assertion_names(&self, protocol: Option<&RegistryEntry>) -> Vec<Suggestion> {
-        let properties = protocol
+/// Returns the field names in the brackets that open at `start`, except for the one at `cursor`.
+fn named_arguments(text: &str, start: usize, cursor: usize) -> Vec<&str> {
+    let (mut names, mut depth, mut previous) = (Vec::new(), 0_usize, 0..0);
+    for (token, range) in
+        Tokens::new(&text[start..]).map(|(token, it)| (token, start + it.start..start + it.end))
+    {
+        match token {
+            Token::Open(_) => depth += 1,
+            Token::Close(_) if depth == 1 => break,
+            Token::Close(_) => depth -= 1,
+            _ if depth == 1 && &text[range.clone()] == ":" && previous.start != cursor => {
+                names.push(&text[previous])
+            }
+            _ => (),
+        }
+        previous = range;
+    }
+    names
+}
+
+fn suggestion(name: &str, detail: &str, description: &'static str) -> Suggestion {
+    Suggestion { name: name.to_owned(), is_field: false, detail: detail.to_owned(), description }
+}
+
+fn properties(
+    protocol: &RegistryEntry,
+    kind: Option<PropertyKind>,
+) -> impl Iterator<Item = Suggestion> {
+    let matching =
+        protocol.properties.iter().filter(move |it| kind.is_none_or(|kind| it.kind == kind));
+    matching.map(|it| suggestion(it.name, "property", it.description))
+}
+
+/// Returns the words that can follow `start`, the beginning of an assertion.
+fn assertion_words(protocol: &RegistryEntry, start: &str) -> Vec<Suggestion> {
+    let keywords =
+        |names: &[&str]| Vec::from_iter(names.iter().map(|it| suggestion(it, "keyword", "")));
+    let marks = || {
+        protocol
+            .marks
             .iter()
-            .flat_map(|it| &it.properties)
-            .map(|it| (it.name, "property", it.description));
-        let marks = protocol
-            .iter()
-            .flat_map(|it| it.marks.iter())
             .chain(crate::marks::common())
-            .map(|it| (it.name, "mark", it.description));
-        let metrics =
-            self.registry.metrics().into_iter().map(|it| (it.name, "metric", it.description));
-        properties
-            .chain(marks)
-            .chain(metrics)
-            .map(|(name, kind, description)| Suggestion {
-                name: name.to_owned(),
-                is_field: false,
-                detail: kind.to_owned(),
-                description,
-            })
-            .collect()
+            .map(|it| suggestion(it.name, "mark", it.description))
+    };
+    let metrics = |is_scalar: Option<bool>| {
+        let all = crate::metrics::available_metrics(protocol.metrics.clone());
+        all.filter(move |it| {
+            is_scalar.is_none_or(|is_scalar| is_scalar == (it.kind == MetricKind::Scalar))
+        })
+        .map(|it| suggestion(it.name, "metric", it.description))
+    };
+    let start =
+        start.strip_prefix("for ").and_then(|it| it.split_once(':')).map_or(start, |it| it.1);
+    let words = Vec::from_iter(
+        start.split(|it: char| it.is_whitespace() || it == '(').filter(|it| !it.is_empty()),
+    );
+    match (&words[..], start.trim_end().ends_with('(')) {
+        ([], _) => {
+            let first = keywords(&[
+                "always",
+                "eventually",
+                "sometimes",
+                "node",
+                "every",
+                "some",
+                "no",
+                "mean",
+                "min",
+                "max",
+                "p50",
+                "p99",
+                "count",
+                "recovery",
+            ]);
+            first.into_iter().chain(metrics(Some(true))).collect()
+        }
+        (["always"], _) => properties(protocol, Some(PropertyKind::Safety)).collect(),
+        (["eventually"], _) => properties(protocol, Some(PropertyKind::Liveness)).collect(),
+        (["sometimes"], _) => marks().chain(properties(protocol, None)).collect(),
+        (["eventually", _], _) => keywords(&["within"]),
+        (["every" | "some" | "no"], _) => keywords(&["node"]),
+        (["node" | "every" | "some" | "no", _], _) => keywords(&["outputs"]),
+        ([.., "count"], true) => marks().collect(),
+        (["recovery"], true) => metrics(None).collect(),
+        ([.., "messages" | "bytes" | "sends"], true) => protocol
+            .message_kinds()
+            .into_iter()
+            .flatten()
+            .map(|it| suggestion(it, "message kind", ""))
+            .collect(),
+        ([_] | ["recovery", _], true) => metrics(Some(false)).collect(),
+        _ => Vec::new(),
     }
 }

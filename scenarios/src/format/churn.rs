@@ -6,7 +6,7 @@ use kernel::time::SimDuration;
 
 use super::faults::{FaultKind, FaultSpec};
 use super::scenario::Scenario;
-use super::triggers::TriggerSpec;
+use super::triggers::Repetition;
 use crate::syntax::diagnostic::{Code, Diagnostic};
 use crate::syntax::fields::Fields;
 
@@ -65,13 +65,24 @@ pub(super) fn check_activation_limit(f: &mut Fields<'_>, scenario: &Scenario) {
 /// Estimates the number of activations of a repeating fault. Returns 0 for other faults.
 fn estimate_activations(fault: &FaultSpec, scenario: &Scenario) -> u64 {
     let stop = scenario.stop.at;
-    let (begin, end, period) = match (&fault.kind, fault.every, &fault.trigger) {
-        (FaultKind::Churn { session_length, downtime, from, until, .. }, ..) => {
-            let end = until.unwrap_or(stop).min(stop);
-            let horizon = end.as_nanos().saturating_sub(from.as_nanos());
-            (*from, end, mean_cycle(session_length, downtime, horizon))
+    let begin = fault.earliest_start();
+    let (end, period) = match (&fault.kind, fault.repetition) {
+        (FaultKind::Churn { session_length, downtime, .. }, _) => {
+            let end = fault.fixed_end().unwrap_or(stop).min(stop);
+            (
+                end,
+                mean_cycle(
+                    session_length,
+                    downtime,
+                    end.as_nanos().saturating_sub(begin.as_nanos()),
+                ),
+            )
         }
-        (_, Some(every), Some(TriggerSpec::At(at))) => (*at, stop, every.as_nanos()),
+        // The engine schedules the cycles of a partition one at a time.
+        (kind, Some(Repetition { every, until, count })) if !kind.traits().is_partition => {
+            let counted = count.map(|it| begin.saturating_add(every.saturating_mul(it)));
+            (until.into_iter().chain(counted).fold(stop, SimDuration::min), every.as_nanos())
+        }
         _ => return 0,
     };
     let targets = fault.kind.node_sets();

@@ -1,6 +1,4 @@
 //! Declares the delay distributions, which several fields share.
-//!
-//! Their arguments are named. The name is optional if a distribution has one required argument: `Fixed("1ms")`.
 
 use kernel::random::{Delay, DelayError};
 use kernel::time::SimDuration;
@@ -21,7 +19,6 @@ options! {
     }
     /// Constant delay
     "Fixed(\"10ms\")" => |f| {
-        f.shorthand();
         Delay::Fixed(f.field("delay", time(), "Constant delay"))
     },
     /// Uniform distribution between a minimum and a maximum
@@ -31,7 +28,6 @@ options! {
     },
     /// Exponential distribution: mostly short delays, occasionally long ones
     "Exponential(mean: \"10ms\", max: \"1s\")" => |f| {
-        f.shorthand();
         Delay::Exponential {
             mean: f.field("mean", time(), "Mean before clamping"),
             min: parse_min(f),
@@ -60,7 +56,6 @@ options! {
     },
     /// Uniform choice from a list of measured delays
     "Empirical([\"1ms\", \"1ms\", \"2ms\", \"40ms\"])" => |f| {
-        f.shorthand();
         let doc = "Measured delays. Each entry is equally likely, so repeating a value increases its weight.";
         Delay::Empirical(f.field("delays", list(time()).required(), doc).into())
     },

@@ -70,6 +70,6 @@ mod tests {
                 assert!(example.contains(option), "{example}");
             }
         }
-        assert_eq!(examples().count(), 108);
+        assert_eq!(examples().count(), 110);
     }
 }

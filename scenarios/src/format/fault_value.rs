@@ -93,8 +93,7 @@ impl FaultValue for NodeId {
 /// A variant is written as `Name("example", metadata) { fields }`. A field is written as `name: Type = form`, or as
 /// `name: Type => parser` if a custom parser declares its syntax. The first line of each docstring is the help text.
 ///
-/// Fields are parsed and written in the order of their declaration. Random draws are keyed by the written text, so
-/// reordering the fields changes fingerprints.
+/// The order of the fields is that of the positional arguments.
 macro_rules! declare_keywords {
     (
         $(#[$about:meta])*
@@ -104,7 +103,7 @@ macro_rules! declare_keywords {
             $variant:ident($example:literal $(, $metadata:expr)?) {$(
                 #[doc = $field_help:literal] $(#[doc = $field_details:literal])*
                 $field:ident: $type:ty $(= $form:expr)? $(=> $parser:expr)?,
-            )+}
+            )*}
         )+
     ) => {
         $(#[$about])*
@@ -114,16 +113,16 @@ macro_rules! declare_keywords {
             $variant {$(
                 #[doc = $field_help] #[doc = ""] $(#[doc = $field_details])*
                 $field: $type,
-            )+},
+            )*},
         )+}
 
         options! {
             pub(super) $table: ($metadata_type, OptionParser<$name>) = $vocabulary
-            $(#[doc = $help] $example => (($($metadata)?), |f| $name::$variant {$(
+            $(#[doc = $help] $example => (($($metadata)?), |#[allow(unused_variables)] f| $name::$variant {$(
                 $field:
                     $(f.field(stringify!($field), $form, $field_help.trim_ascii_start()))?
                     $({ let parse: OptionParser<$type> = $parser; parse(f) })?,
-            )+}),)+
+            )*}),)+
         }
 
         impl $name {
@@ -144,7 +143,8 @@ macro_rules! declare_keywords {
             pub(super) fn to_ron(&self) -> RonValue {
                 let mut ron = RonValue::Struct(self.name().to_owned(), Vec::new());
                 match self {
-                    $($name::$variant { $($field),+ } => { $($field.write(stringify!($field), &mut ron);)+ })+
+                    $($name::$variant { $($field),* } => {
+                        $($field.write(stringify!($field), &mut ron);)* })+
                 }
                 ron
             }
@@ -152,7 +152,7 @@ macro_rules! declare_keywords {
             /// Applies [`FaultValue::retain_nodes`] to each field until one returns `false`.
             pub(crate) fn retain_nodes(&mut self, filter: &mut NodeFilter<'_>) -> bool {
                 match self {
-                    $($name::$variant { $($field),+ } => $($field.retain_nodes(stringify!($field), filter))&&+,)+
+                    $($name::$variant { $($field),* } => true $(&& $field.retain_nodes(stringify!($field), filter))*,)+
                 }
             }
         }

@@ -16,9 +16,9 @@ use super::delay::delay_distribution;
 use super::entry::ConfiguredProtocol;
 use super::fault_value::{FaultValue, NodeFilter, declare_keywords, plain_values};
 use super::nodes::{NodeSet, fault_targets, node, nodes};
-use super::partitions::{Flap, flap, parse_groups, require_nodes};
+use super::partitions::{parse_groups, require_nodes};
 use super::triggers::{
-    TriggerEvent, TriggerSpec, check_mark_exists, parse_end, parse_repeat_period, parse_trigger,
+    Repetition, TriggerEvent, TriggerSpec, check_mark_exists, parse_end, parse_trigger,
 };
 use crate::syntax::choices::{OptionParser, options};
 use crate::syntax::diagnostic::{Code, Diagnostic};
@@ -26,13 +26,11 @@ use crate::syntax::fields::Fields;
 use crate::syntax::forms::{list, optional};
 use crate::syntax::message_text::{join_names, sanitize_input};
 use crate::syntax::resolved::RonValue;
-use crate::syntax::scalars::{
-    integer, number, probability, signed_time, size, time, to_unquoted_ron,
-};
+use crate::syntax::scalars::{integer, number, probability, signed_time, size, to_unquoted_ron};
 use crate::syntax::source_span::SourceSpan;
 use crate::syntax::units::{Offset, format_size};
-use FaultEnd::{Heal, Never, Optional, Required, Restart};
-use FaultStart::{AtStart, AtTime, OnTrigger, OptionalTrigger, Simultaneous};
+use FaultEnd::{Heal, Instant, Never, Optional, Required, Restart, Window};
+use FaultStart::{AtStart, AtTime, OnTrigger, OptionalTime, OptionalTrigger, Simultaneous};
 
 /// A fault of a scenario. Its ID is `faults[index]`. Dereferences to its [`FaultDefinition`].
 #[derive(Clone, Debug, PartialEq)]
@@ -61,10 +59,8 @@ impl Deref for FaultSpec {
 pub struct FaultDefinition {
     /// The kind of fault and its parameters.
     pub kind: FaultKind,
-    /// The period at which the fault repeats, measured from one activation to the next.
-    pub every: Option<SimDuration>,
-    /// The time at which the fault stops repeating.
-    pub repeat_until: Option<SimDuration>,
+    /// The repetition of the fault, if any.
+    pub repetition: Option<Repetition>,
     /// The trigger that activates the fault, or `None` if it is active from the start. [`FaultInfo`] describes which
     /// kinds take a trigger.
     pub trigger: Option<TriggerSpec>,
@@ -75,13 +71,7 @@ pub struct FaultDefinition {
 impl FaultDefinition {
     /// Creates a fault that is active for the whole run.
     pub(crate) const fn new(kind: FaultKind) -> FaultDefinition {
-        FaultDefinition {
-            kind,
-            every: None,
-            repeat_until: None,
-            trigger: None,
-            end: FaultDuration::Forever,
-        }
+        FaultDefinition { kind, repetition: None, trigger: None, end: FaultDuration::Forever }
     }
 
     /// Sets the trigger.
@@ -102,6 +92,25 @@ impl FaultDefinition {
         self
     }
 
+    /// Returns the earliest time at which the fault can start.
+    pub(crate) const fn earliest_start(&self) -> SimDuration {
+        match self.trigger {
+            Some(TriggerSpec::At(at) | TriggerSpec::Between(at, _)) => at,
+            _ => SimDuration::ZERO,
+        }
+    }
+
+    /// Returns the end time of a fault that starts at a fixed time and does not repeat.
+    pub(crate) fn fixed_end(&self) -> Option<SimDuration> {
+        match self.end {
+            FaultDuration::Forever => None,
+            FaultDuration::Until(at) => Some(at),
+            FaultDuration::For(length) | FaultDuration::Recurring(length) => {
+                Some(self.earliest_start().saturating_add(length))
+            }
+        }
+    }
+
     /// Returns the fault in scenario syntax. Parsing the result yields the same definition.
     pub(crate) fn to_ron(&self) -> RonValue {
         let mut fault = self.kind.to_ron();
@@ -115,8 +124,11 @@ impl FaultDefinition {
                 length.write("for", &mut fault)
             }
         }
-        self.every.write("every", &mut fault);
-        self.repeat_until.write("until", &mut fault);
+        if let Some(Repetition { every, until, count }) = self.repetition {
+            every.write("every", &mut fault);
+            until.write("until", &mut fault);
+            count.write("count", &mut fault);
+        }
         fault
     }
 }
@@ -135,7 +147,7 @@ declare_keywords! {
         /// State of the disks after the crash. It is parsed after the timing, because it requires a restart.
         disk: DiskAfterCrash => |_| DiskAfterCrash::Durable,
         /// Receivers that get none of the node's undelivered messages. Default: none.
-        loses: LostReceivers => parse_lost_receivers,
+        loses: LostReceivers => |_| LostReceivers(None),
     }
     /// The processes of a real server are killed, but its machine keeps their writes and refuses connections
     Kill("Kill(node: 0, at: \"5s\", for: \"1s\")", timing(OnTrigger, Restart)) {
@@ -143,7 +155,7 @@ declare_keywords! {
         node: NodeSet = fault_targets(),
     }
     /// A file of a real server is damaged, as by a faulty disk
-    CorruptFile("CorruptFile(node: 0, at: \"5s\", path: \"wal\", damage: Truncate)", timing(OnTrigger, Never)) {
+    CorruptFile("CorruptFile(node: 0, at: \"5s\", path: \"wal\", damage: Truncate)", timing(OnTrigger, Instant)) {
         /// Nodes whose files are damaged
         node: NodeSet = fault_targets(),
         /// A file, or a directory from which a random file is chosen. A relative path starts at `/data`.
@@ -164,9 +176,10 @@ declare_keywords! {
         node: NodeSet = nodes(),
     }
     /// Nodes leave and rejoin at random times
+    /// No node leaves after the end, but absent nodes still rejoin.
     Churn(
         "Churn(node: 4..=7, session_length: Exponential(mean: \"30s\"), downtime: Exponential(mean: \"10s\"), until: \"5min\")",
-        timing(AtStart, Never)
+        timing(OptionalTime, Window)
     ) {
         /// Nodes that leave and rejoin. All of them are members initially.
         node: NodeSet = nodes(),
@@ -176,10 +189,6 @@ declare_keywords! {
         downtime: Delay = delay_distribution(),
         /// Probability that a node crashes instead of leaving gracefully, so that its peers must detect the failure
         crashes: Probability = probability().or(Probability::NEVER),
-        /// Start time of the churn
-        from: SimDuration = time().or(SimDuration::ZERO),
-        /// Time after which no node leaves. Absent nodes still rejoin.
-        until: Option<SimDuration> = optional(time()),
     }
     /// A node stops processing events temporarily, and incoming events are queued
     Pause("Pause(node: 1, at: \"2ms\", for: \"500ms\")", timing(OnTrigger, Required)) {
@@ -197,10 +206,10 @@ declare_keywords! {
     }
     /// A node's service times increase by a factor
     BrownOut("BrownOut(node: 0, factor: 4, at: \"2s\", for: \"5s\")", ONGOING) {
-        /// Multiplier for service times, such as the time to handle a call
-        factor: f64 = number(1.0..=1000.0),
         /// Nodes whose service times increase
         node: NodeSet = fault_targets(),
+        /// Multiplier for service times, such as the time to handle a call
+        factor: f64 = number(1.0..=1000.0),
     }
     /// A node drops messages that it sends or receives
     /// At least one of the probabilities is positive.
@@ -236,11 +245,11 @@ declare_keywords! {
         latency: Delay = delay_distribution(),
     }
     /// A disk acknowledges writes before they are durable, so a crash loses the most recent writes
-    LostWrites("LostWrites(node: 0, count: 2), Crash(node: 0, at: \"5ms\", for: \"1s\")", ONGOING) {
+    LostWrites("LostWrites(node: 0, writes: 2), Crash(node: 0, at: \"5ms\", for: \"1s\")", ONGOING) {
         /// Nodes whose disks lose acknowledged writes
         node: NodeSet = fault_targets(),
         /// Number of most recent writes that a crash loses
-        count: u64 = integer(1..=u64::MAX),
+        writes: u64 = integer(1..=u64::MAX),
     }
     /// The last write before a crash is torn
     TornWrite("TornWrite(node: 0), Crash(node: 0, at: \"5ms\", for: \"1s\")", ONGOING) {
@@ -263,7 +272,7 @@ declare_keywords! {
         p: Probability = probability(),
     }
     /// A wall clock has a constant offset
-    Skew("Skew(node: All, within: \"50ms\")", timing(AtStart, Never)) {
+    Skew("Skew(node: All, within: \"50ms\")", ONGOING) {
         /// Nodes with skewed wall clocks
         node: NodeSet = nodes(),
         /// Clock offset
@@ -278,7 +287,7 @@ declare_keywords! {
     }
     /// A wall clock jumps forward or backward
     /// The offset is permanent, and never zero.
-    Step("Step(node: 0, by: \"-500ms\", at: \"1s\")", timing(OnTrigger, Never)) {
+    Step("Step(node: 0, by: \"-500ms\", at: \"1s\")", timing(OnTrigger, Instant)) {
         /// Nodes whose wall clocks jump
         node: NodeSet = fault_targets(),
         /// Size of the jump. Positive values move the clock forward.
@@ -288,8 +297,6 @@ declare_keywords! {
     Partition("Partition(groups: [0..=3, 4..=7], at: \"1s\", until: \"3s\")", PARTITION) {
         /// At least two groups. Nodes that are in no group are unaffected.
         groups: Vec<NodeSet> => parse_groups,
-        /// Alternate between partitioned and connected while the fault is active
-        flap: Option<Flap> = flap(),
     }
     /// Messages are blocked in one direction only (asymmetric partition)
     OneWay("OneWay(from: 0, to: [1, 2], at: \"0s\", for: \"2s\")", PARTITION) {
@@ -297,8 +304,6 @@ declare_keywords! {
         from: NodeSet = fault_targets(),
         /// Receivers that the senders cannot reach
         to: NodeSet = fault_targets(),
-        /// Alternate between partitioned and connected while the fault is active
-        flap: Option<Flap> = flap(),
     }
     /// The network loses or delays more messages for a while, but no node is faulty
     /// At least one of `loss` and `delay` is set.
@@ -317,21 +322,15 @@ declare_keywords! {
     Bridge("Bridge(node: 4, at: \"1s\", until: \"3s\")", PARTITION) {
         /// Node that both halves can reach
         node: NodeId = node(),
-        /// Alternate between partitioned and connected while the fault is active
-        flap: Option<Flap> = flap(),
     }
     /// Every node can reach a majority, but no two nodes reach the same majority
     /// The nodes form a ring, and each can reach only its nearest neighbors. Requires at least 4 nodes.
     MajorityRing("MajorityRing(at: \"1s\", until: \"3s\")", PARTITION) {
-        /// Alternate between partitioned and connected while the fault is active
-        flap: Option<Flap> = flap(),
     }
     /// A node is disconnected from all other nodes
-    Isolate("Isolate(node: 2, at: \"0s\", until: \"4s\", flap: (down: \"300ms\", up: \"200ms\"))", PARTITION) {
+    Isolate("Isolate(node: 2, at: \"0s\", until: \"4s\", for: \"300ms\", every: \"500ms\")", PARTITION) {
         /// Nodes to isolate
         node: NodeSet = fault_targets(),
-        /// Alternate between partitioned and connected while the fault is active
-        flap: Option<Flap> = flap(),
     }
     /// `stormglass check` injects different random faults in each run
     /// This placeholder has no effect in a single run.
@@ -569,12 +568,6 @@ ResumeOrder => |order| RonValue::Leaf(format!("{order:?}")),
     DiskCapacity => |capacity| RonValue::text(&format_size(capacity.0)),
 }
 
-impl FaultEnd {
-    pub(super) const fn can_repeat(self) -> bool {
-        matches!(self, Required | Optional)
-    }
-}
-
 /// An optional trigger and an optional end. By default, the fault lasts for the whole run.
 const ONGOING: FaultInfo = timing(OptionalTrigger, Optional);
 
@@ -601,7 +594,7 @@ pub fn fault_kinds() -> impl Iterator<Item = (&'static str, FaultInfo)> {
 
 /// Returns whether the field `name` ends or interrupts a fault.
 pub(crate) fn is_fault_end_field(name: &str) -> bool {
-    matches!(name, "until" | "for" | "flap")
+    matches!(name, "until" | "for" | "every" | "count")
 }
 
 /// Parses the `faults` list.
@@ -700,14 +693,14 @@ fn parse_fault(
             diagnostic.note(format!("the protocol and its links send: {}", join_names(messages))),
         );
     }
-    let (end, repeat_until) = parse_end(f, &info, trigger.as_ref());
-    let every = parse_repeat_period(f, &info, trigger.as_ref(), end);
-    if let FaultKind::Crash { disk, .. } = &mut kind {
+    let (end, repetition) = parse_end(f, &info, trigger.as_ref());
+    if let FaultKind::Crash { disk, loses, .. } = &mut kind {
         *disk = parse_disk_after_crash(f, end);
+        *loses = parse_lost_receivers(f);
     }
     FaultSpec {
         index: 0,
-        definition: FaultDefinition { kind, every, repeat_until, trigger, end },
+        definition: FaultDefinition { kind, repetition, trigger, end },
         text: String::new(),
         span: f.span(),
     }
@@ -718,10 +711,6 @@ fn parse_fault(
 fn check_fields(f: &mut Fields<'_>, kind: &FaultKind, is_valid: bool) {
     let error = |code, field, title| Diagnostic::error(code, f.span_of(field), title);
     match kind {
-        FaultKind::Churn { from, until: Some(until), .. } if until <= from => {
-            let diagnostic = error(Code::S105, "until", "this churn ends before it starts");
-            f.report(diagnostic.label(format!("the churn starts at {from}")));
-        }
         FaultKind::Omission { send, receive, .. }
             if is_valid && send.is_never() && receive.is_never() =>
         {

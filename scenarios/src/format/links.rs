@@ -276,18 +276,18 @@ options! {
     }
     /// Textbook links, whose guarantee is assumed to hold at no message cost
     "Assumed(Reliable)" => |f| {
-        f.positional();
+        f.omit_names();
         let doc = "Guarantee that is assumed to hold without extra messages";
         LinkSpec::Assumed(f.field("guarantee", GUARANTEES.choice(), doc))
     },
     /// Any link type on top of authenticated encryption: senders cannot be forged, and eavesdroppers cannot read messages
     "Encrypted(Reliable)" => |f| {
-        f.positional();
+        f.omit_names();
         LinkSpec::Encrypted(f.field("layer", LAYERS.form().or("Reliable"), "Link type whose messages are encrypted"))
     },
     /// Links that are deliberately weaker than the protocol requires, to show which properties fail
     "Weaker(FairLoss)" => |f| {
-        f.positional();
+        f.omit_names();
         LinkSpec::Weaker(f.field("layer", LAYERS.form(), "Link type that is weaker than the protocol requires"))
     },
 }

@@ -5,8 +5,7 @@
 //!                 ▲ overrides: variant, -p, --set                  └─▶ all diagnostics
 //! ```
 //!
-//! The `ron` crate checks the syntax, and parsing stops at the first syntax error. All other diagnostics are collected
-//! and reported together.
+//! The `ron` crate checks the syntax. All diagnostics are reported together, including those that appear only after a suggested fix.
 //!
 //! **Each field is declared once.** The call that reads a field also supplies its default and its description, so the
 //! parser, the resolved scenario and `stormglass explain` always agree.
@@ -96,7 +95,6 @@ pub use links::{AssumedGuarantee, LinkLayerSpec, LinkSpec, RetransmitSettings};
 pub(crate) use names::name_fault_targets;
 pub use network::{ChannelChanges, ChannelOverride, ChannelSpec, NetworkSpec, Routing, Timing};
 pub use nodes::{NODES_MAX, NodeSet, node, nodes};
-pub use partitions::Flap;
 pub use read::{Overrides, ReadResult, Variant, describe, includes_point, read, validate};
 pub(crate) use read::{file_value, read_tree};
 pub use regions::Regions;
@@ -106,8 +104,7 @@ pub use sweep::{PredictedValues, Prediction, Sweep, SweepAxis, SweepSeeds};
 pub use sweep_assertions::{
     SweepAssertion, SweepAssertionKind, SweepMetric, evaluate_expression, evaluate_threshold,
 };
-pub use triggers::{FaultEnd, FaultInfo, FaultStart};
-pub use triggers::{TriggerEvent, TriggerSpec};
+pub use triggers::{FaultEnd, FaultInfo, FaultStart, Repetition, TriggerEvent, TriggerSpec};
 pub use workload::{RequestInterval, RequestSchedule, WorkloadEntry};
 
 #[cfg(test)]

@@ -378,13 +378,40 @@ impl<'r> FieldContext<'_, 'r> {
         None
     }
 
+    /// Evaluates a range whose ends are expressions, such as `"n/2..=n-1"`.
+    fn evaluate_range(self, raw: RawRon<'r>, text: &str) -> Option<(u64, u64)> {
+        self.parent.cx.check_range_notation(raw.span, text)?;
+        let dots = text.find("..=").or_else(|| {
+            self.report_wrong_type(raw, "a range with two ends", "only one");
+            None
+        })?;
+        let [first, last] = [0..dots, dots + "..=".len()..text.len()].map(|part| {
+            let value = self.parent.cx.evaluate_part(raw, text, part)?.to_string();
+            let report = |_| {
+                self.report_wrong_type(
+                    raw,
+                    "a range of node IDs; `floor` and `ceil` round a number",
+                    &sanitize_input(&value),
+                )
+            };
+            value.parse().map_err(report).ok()
+        });
+        first.zip(last)
+    }
+
     /// Parses a single node or a range of nodes. Returns the inclusive bounds.
     fn parse_node_range(self, raw: RawRon<'r>) -> Option<(u32, u32)> {
         if !is_range(raw) {
             let node = self.parse_node(raw)?;
             return Some((node, node));
         }
-        let Some((first, last)) = range_bounds(raw).filter(|(first, last)| first <= last) else {
+        let bounds = match raw.parse_shallow() {
+            ShallowValue::Text(text) if range_bounds(raw).is_none() => {
+                Some(self.evaluate_range(raw, &text)?)
+            }
+            _ => range_bounds(raw),
+        };
+        let Some((first, last)) = bounds.filter(|(first, last)| first <= last) else {
             let title = "invalid node range";
             let diagnostic = Diagnostic::error(Code::S105, raw.span, title)
                 .label("expected the lowest node, then the highest");
@@ -407,7 +434,7 @@ fn range_bounds(raw: RawRon<'_>) -> Option<(u64, u64)> {
 /// Returns whether `raw` is a range: either `0..=3`, or `0-3` in a string or on the command line. `0-3` is not treated
 /// as a subtraction because the result would be negative.
 fn is_range(raw: RawRon<'_>) -> bool {
-    matches!(raw.parse_shallow(), ShallowValue::Range) || range_bounds(raw).is_some()
+    raw.text.contains("..") || range_bounds(raw).is_some()
 }
 
 impl Fields<'_> {
@@ -468,11 +495,11 @@ fn read_constructor(f: &mut Fields<'_>) -> Option<NodeSet> {
     match f.name() {
         "All" => Some(NodeSet::All),
         "First" => {
-            f.positional();
+            f.omit_names();
             Some(NodeSet::First(f.field("count", integer(0..=cluster_size), "Number of nodes")))
         }
         "Marked" => {
-            f.positional();
+            f.omit_names();
             let doc = "Name of a mark. When the fault fires, it targets the node that most recently emitted this mark.";
             Some(NodeSet::Marked(f.field("name", text(), doc)))
         }

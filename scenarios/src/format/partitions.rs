@@ -2,31 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use kernel::time::SimDuration;
-
-use super::fault_value::{FaultValue, NodeFilter, plain_values};
+use super::fault_value::{FaultValue, NodeFilter};
 use super::nodes::{NodeSet, nodes};
 use crate::syntax::diagnostic::{Code, Diagnostic};
 use crate::syntax::fields::Fields;
-use crate::syntax::forms::{Form, list, optional, structure};
+use crate::syntax::forms::{Form, list};
 use crate::syntax::resolved::RonValue;
-use crate::syntax::scalars::{positive_time, to_quoted_ron};
-
-/// The pattern of a flapping partition. The links start down, then alternate between up and down. Both durations are
-/// positive.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Flap {
-    /// The time for which the links are down in each cycle.
-    pub down: SimDuration,
-    /// The time for which the links are up in each cycle.
-    pub up: SimDuration,
-}
-
-plain_values! {
-    Flap => |Flap { down, up }| {
-        RonValue::Struct(String::new(), vec![("down", to_quoted_ron(down)), ("up", to_quoted_ron(up))])
-    },
-}
 
 /// The groups of a partition.
 impl FaultValue for Vec<NodeSet> {
@@ -77,13 +58,6 @@ pub(super) fn parse_groups(f: &mut Fields<'_>) -> Vec<NodeSet> {
         }
     }
     groups.into_iter().map(|(_, group)| group).collect()
-}
-
-pub(super) fn flap() -> impl Form<Value = Option<Flap>> {
-    optional(structure(|f| Flap {
-        down: f.field("down", positive_time(), "Time for which the links are down in each cycle"),
-        up: f.field("up", positive_time(), "Time for which the links are up in each cycle"),
-    }))
 }
 
 pub(super) fn require_nodes(f: &mut Fields<'_>, minimum: u32) {

@@ -17,6 +17,7 @@ use crate::syntax::message_text::sanitize_input;
 use crate::syntax::overrides::{Node, RelativeOverride, Segment};
 use crate::syntax::parse_errors;
 use crate::syntax::raw::{Entry as Field, Origin, RawRon, ShallowValue};
+use crate::syntax::recovery;
 use crate::syntax::resolved::RonValue;
 use crate::syntax::source_span::{SourceId, SourceSpan, Sources};
 use crate::syntax::tokens::{Token, Tokens, trimmed_range};
@@ -166,7 +167,25 @@ pub fn includes_point(
     }
 }
 
+/// Reads one variant. If it is invalid, this also reports the errors that the first ones hide.
 fn read_variant(
+    sources: &Sources,
+    file: SourceId,
+    overrides: &Overrides,
+    registry: &[RegistryEntry],
+    selected_variant: Option<(&str, SourceSpan)>,
+) -> ReadResult {
+    let read = |sources: &Sources| read_once(sources, file, overrides, registry, selected_variant);
+    let mut result = read(sources);
+    if result.scenario.is_none() {
+        result.diagnostics =
+            recovery::complete(sources, file, result.diagnostics, |it| read(it).diagnostics);
+    }
+    result.diagnostics.sort_by_key(|diagnostic| diagnostic.span);
+    result
+}
+
+fn read_once(
     sources: &Sources,
     file: SourceId,
     overrides: &Overrides,
@@ -191,9 +210,9 @@ fn read_variant(
         }
     };
     let diagnostics = cx.diagnostics.into_inner().into_iter();
-    let mut diagnostics: Vec<Diagnostic> =
-        diagnostics.map(|diagnostic| suggest_set_flag(sources, overrides, diagnostic)).collect();
-    diagnostics.sort_by_key(|diagnostic| diagnostic.span);
+    let diagnostics = Vec::from_iter(
+        diagnostics.map(|diagnostic| suggest_set_flag(sources, overrides, diagnostic)),
+    );
     ReadResult {
         scenario: scenario.filter(|_| has_no_errors(&diagnostics)),
         variants,
@@ -280,8 +299,7 @@ fn read_scenario<'s>(
     Some(scenario)
 }
 
-/// If `diagnostic` reports an unknown `-p` parameter, adds a note about `--set`, because the user may have meant a
-/// field.
+/// If `diagnostic` reports an unknown name in `-p` or `--set`, adds a note with the path of the field that the user may have meant.
 fn suggest_set_flag(
     sources: &Sources,
     overrides: &Overrides,
@@ -290,13 +308,19 @@ fn suggest_set_flag(
     let SourceSpan { source, end, .. } = diagnostic.span;
     let text = sources.text(source);
     let value = text.get(end..).unwrap_or_default();
-    let is_name = diagnostic.code == Code::S102 && value.starts_with('=');
-    if !is_name || !overrides.params.contains(&source) {
+    let is_param = diagnostic.code == Code::S102 && overrides.params.contains(&source);
+    let is_field = diagnostic.code == Code::S101 && overrides.sets.contains(&source);
+    if !value.starts_with('=') || !(is_param || is_field) {
         return diagnostic;
     }
     let path = find_field_path(text.get(..end).unwrap_or_default().trim());
+    if is_field && path.is_none() {
+        return diagnostic;
+    }
     diagnostic.note(match path {
-        Some(path) => format!("this is a field; use `--set {path}{}`", sanitize_input(value)),
+        Some(path) => {
+            format!("this is the field `{path}`; use `--set {path}{}`", sanitize_input(value))
+        }
         None => "to set a field, use its path: `--set network.loss=0.2`".to_owned(),
     })
 }

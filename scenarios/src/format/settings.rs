@@ -14,7 +14,7 @@ use kernel::text::Text;
 use super::delay::delay_distribution;
 use super::nodes::{NodeSet, node, nodes};
 use crate::syntax::diagnostic::{Code, Diagnostic};
-use crate::syntax::fields::{FieldContext, FieldType, Fields, StructBody};
+use crate::syntax::fields::{FieldContext, FieldType, Fields};
 use crate::syntax::file_form::directory;
 use crate::syntax::forms::{Constructor, Form, Leaf, Map, list, structure};
 use crate::syntax::json::json;
@@ -94,20 +94,12 @@ impl Reader for Fields<'_> {
         self.name()
     }
 
-    fn expect_positional(&mut self) {
-        self.positional();
-    }
-
-    fn allow_shorthand(&mut self) {
-        self.shorthand();
-    }
-
-    fn has_positional_arguments(&self) -> bool {
-        matches!(&self.shape, StructBody::Positional(items) if !items.is_empty())
+    fn omit_names(&mut self) {
+        Fields::omit_names(self);
     }
 
     fn skip_remaining(&mut self) {
-        (self.shape, self.overrides) = (StructBody::Named(Vec::new()), Vec::new());
+        (self.entries, self.overrides) = (Vec::new(), Vec::new());
     }
 
     fn request_permit(&self, files: &[PathBuf]) -> Option<Permit> {

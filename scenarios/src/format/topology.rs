@@ -64,7 +64,7 @@ options! {
     },
     /// A graph loaded from a file
     "File(\"graph.txt\", \"5us\")" => |f| {
-        f.positional();
+        f.omit_names();
         let doc = "Graph file (edge list, table, GraphML, GML or DOT), relative to the scenario file. May also be a \
             parameter that holds the path.";
         let text = f.field("path", file(), doc).text;

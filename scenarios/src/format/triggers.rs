@@ -3,12 +3,14 @@
 use std::fmt;
 
 use engine::sim::FaultDuration;
+use kernel::random::Delay;
 use kernel::time::SimDuration;
 
+use super::delay::{delay_distribution, write_delay};
 use crate::syntax::choices::{OptionParser, options};
 use crate::syntax::diagnostic::{Code, Diagnostic};
 use crate::syntax::fields::Fields;
-use crate::syntax::forms::structure;
+use crate::syntax::forms::{Form, either};
 use crate::syntax::message_text::{closest_match, sanitize_input};
 use crate::syntax::resolved::RonValue;
 use crate::syntax::scalars::{integer, positive_time, text, time, to_quoted_ron, to_unquoted_ron};
@@ -58,8 +60,7 @@ impl TriggerSpec {
         let (keyword, subject, count) = match self {
             TriggerSpec::At(at) => return ("at", to_quoted_ron(at)),
             TriggerSpec::Between(first, last) => {
-                let range = RonValue::tuple("", [first, last].map(to_quoted_ron));
-                return ("between", range);
+                return ("at", write_delay(&Delay::Uniform { min: *first, max: *last }));
             }
             TriggerSpec::When(event) => match event {
                 TriggerEvent::AfterSends(count) => ("AfterSends", None, count),
@@ -106,12 +107,12 @@ options! {
     /// After the node has sent a given number of messages to other nodes
     "AfterSends(2)" => |f| {
         let doc = "Number of messages sent, counting each receiver separately";
-        TriggerEvent::AfterSends(f.field("copies", integer(0..=u64::MAX), doc))
+        TriggerEvent::AfterSends(f.field("count", integer(0..=u64::MAX), doc))
     },
     /// After the node has received a given number of messages from other nodes
     "AfterReceipts(3)" => |f| {
         let doc = "Number of messages received";
-        TriggerEvent::AfterReceipts(f.field("copies", integer(0..=u64::MAX), doc))
+        TriggerEvent::AfterReceipts(f.field("count", integer(0..=u64::MAX), doc))
     },
     /// After the node has received a given number of messages of one kind
     "AfterRecv(\"Data\", 2)" => |f| TriggerEvent::AfterRecv {
@@ -121,12 +122,12 @@ options! {
     /// After the node has performed a given number of disk writes
     "AfterWrites(1)" => |f| {
         let doc = "Number of disk writes";
-        TriggerEvent::AfterWrites(f.field("writes", integer(0..=u64::MAX), doc))
+        TriggerEvent::AfterWrites(f.field("count", integer(0..=u64::MAX), doc))
     },
     /// After a given number of the node's effects have been executed
     "AfterEffects(4)" => |f| {
         let doc = "Number of effects of any kind";
-        TriggerEvent::AfterEffects(f.field("effects", integer(0..=u64::MAX), doc))
+        TriggerEvent::AfterEffects(f.field("count", integer(0..=u64::MAX), doc))
     },
     /// After the node has emitted a mark a given number of times
     "Mark(\"delivered_via_relay\")" => |f| TriggerEvent::Mark {
@@ -152,13 +153,19 @@ pub(super) fn parse_trigger(
         return None;
     }
     let simultaneous = info.start == FaultStart::Simultaneous;
-    let at = f.optional("at", time(), "Time since the start of the run");
-    let doc = if simultaneous {
-        "Random time in this range, sampled once"
-    } else {
-        "Random time in this range, sampled for each node"
+    let doc = match info.start {
+        FaultStart::Simultaneous => {
+            "Start time, measured from the start of the run. A random time is sampled once."
+        }
+        FaultStart::OptionalTime => "Start time, measured from the start of the run",
+        _ => {
+            "Start time, measured from the start of the run. A random time is sampled for each node."
+        }
     };
-    let between = f.optional("between", structure(parse_time_range), doc);
+    if info.start == FaultStart::OptionalTime {
+        return f.optional("at", time(), doc).map(TriggerSpec::At);
+    }
+    let at = f.optional("at", start_time(), doc);
     let mut events = TRIGGER_EVENTS.form_with(|f| {
         if simultaneous && !CLUSTER_WIDE_EVENTS.contains(&f.name()) {
             let name = f.name();
@@ -171,8 +178,8 @@ pub(super) fn parse_trigger(
         parse_event(f, marks)
     });
     if info.start == FaultStart::AtTime {
-        require_exactly_one(f, &["at", "between"]);
-        return at.map(TriggerSpec::At).or(between);
+        require_exactly_one(f, &["at"]);
+        return at;
     }
     let mut doc = "Event that triggers the fault, tracked separately for each node";
     if simultaneous && f.is_describing() {
@@ -180,11 +187,11 @@ pub(super) fn parse_trigger(
         doc = "Event on any node that triggers the fault";
     }
     let when = f.optional("when", events, doc);
-    let names = ["at", "between", "when"];
+    let names = ["at", "when"];
     if info.start != FaultStart::OptionalTrigger || names.iter().any(|name| f.has(name)) {
         require_exactly_one(f, &names);
     }
-    at.map(TriggerSpec::At).or(between).or(when.map(TriggerSpec::When))
+    at.or(when.map(TriggerSpec::When))
 }
 
 /// Reports an error unless exactly one of the fields in `names` is present.
@@ -199,8 +206,11 @@ fn require_exactly_one(f: &mut Fields<'_>, names: &[&str]) {
             let title = format!("`{}` requires a trigger", f.name());
             let diagnostic =
                 Diagnostic::error(Code::S103, f.span_of("at"), title).label("missing start time");
-            let names: Vec<String> = names.iter().map(|name| format!("`{name}`")).collect();
-            f.report(diagnostic.help(format!("add one of {}", names.join(", ")), Vec::new()));
+            let alternative = if names.len() > 1 { ", or an event in `when`" } else { "" };
+            f.report(
+                diagnostic
+                    .help(format!("add a time such as `at: \"0s\"`{alternative}"), Vec::new()),
+            );
         }
         [first, second, ..] => {
             report_conflict(f, first, second, "a fault can have only one trigger")
@@ -215,22 +225,25 @@ fn report_conflict(f: &mut Fields<'_>, first: &str, second: &str, label: &str) {
     f.report(diagnostic.secondary_label(other, "conflicts with this field"));
 }
 
-/// Parses a time range: the earliest time, followed by the latest.
-fn parse_time_range(f: &mut Fields<'_>) -> TriggerSpec {
-    f.positional();
-    let errors_before = f.cx.diagnostic_count();
-    let from = f.field("from", time(), "Earliest time");
-    let to = f.field("to", time(), "Latest time");
-    if to < from && f.cx.diagnostic_count() == errors_before {
-        let title = "this time range ends before it starts";
-        let diagnostic = Diagnostic::error(Code::S105, f.span(), title);
-        f.report(diagnostic.label("the earlier time must come first"));
-    }
-    TriggerSpec::Between(from, to)
+options! {
+    START_TIMES: () = { example_template: "faults: [Crash(node: 0, at: ..)]", has_field_specific_arguments: true, }
+    /// A fixed time
+    "\"5ms\"" => (),
+    /// A random time between a minimum and a maximum
+    "Uniform(min: \"1ms\", max: \"5ms\")" => (),
+}
+
+/// Returns a parser for the field `at` of a fault or a workload entry.
+pub(super) fn start_time() -> impl Form<Value = TriggerSpec> {
+    let random = delay_distribution().only(&["Uniform"]).map(|delay| match delay {
+        Delay::Uniform { min, max } => TriggerSpec::Between(min, max),
+        _ => TriggerSpec::At(SimDuration::ZERO),
+    });
+    either(&START_TIMES.vocabulary, time(), TriggerSpec::At, random, |_, name| !name.is_empty())
 }
 
 fn parse_event(f: &mut Fields<'_>, marks: Option<&[&'static str]>) -> TriggerEvent {
-    f.positional();
+    f.omit_names();
     let event = TRIGGER_EVENTS.value_of(f.name())(f);
     if let TriggerEvent::Mark { name, .. } = &event {
         check_mark_exists(f, name, marks);
@@ -262,82 +275,109 @@ fn report_unknown_mark(f: &mut Fields<'_>, name: &str, marks: &[&'static str]) {
     f.report(diagnostic.note(format!("available marks: {available}")));
 }
 
-/// Parses the fields that end a fault. The second return value is the time at which the fault stops repeating. It is
-/// `None` unless a repeating fault sets `until`.
+/// The repetition of a fault. Each activation lasts for the fault's duration.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Repetition {
+    /// The time from one activation to the next.
+    pub every: SimDuration,
+    /// The time at which the last activation ends at the latest.
+    pub until: Option<SimDuration>,
+    /// The maximum number of activations.
+    pub count: Option<u64>,
+}
+
+/// Parses the fields that end and repeat a fault.
 pub(super) fn parse_end(
     f: &mut Fields<'_>,
     info: &FaultInfo,
     trigger: Option<&TriggerSpec>,
-) -> (FaultDuration, Option<SimDuration>) {
-    let (name, is_required) = ("until", info.end == FaultEnd::Required);
-    let (doc, duration_doc) = match info.end {
+) -> (FaultDuration, Option<Repetition>) {
+    let (until_doc, duration_doc) = match info.end {
         FaultEnd::Never => return (FaultDuration::Forever, None),
+        FaultEnd::Instant => ("Time at which the fault stops repeating", ""),
         FaultEnd::Restart => (
-            "Restart time, measured from the start of the run",
+            "Restart time, measured from the start of the run. With `every`, the time at which the fault stops repeating.",
             "Downtime before the node restarts",
         ),
-        FaultEnd::Heal => (
-            "Time at which the partition heals, measured from the start of the run",
-            "Duration of the partition",
-        ),
-        FaultEnd::Required | FaultEnd::Optional => (
+        FaultEnd::Window => {
+            ("End time, measured from the start of the run", "Duration of the fault")
+        }
+        FaultEnd::Required | FaultEnd::Optional | FaultEnd::Heal => (
             "End time, measured from the start of the run. With `every`, the time at which the fault stops repeating.",
             "Duration of the fault",
         ),
     };
     let errors_before = f.cx.diagnostic_count();
-    let until = f.optional(name, time(), doc);
-    let duration = f.optional("for", time(), duration_doc);
-    let is_valid = f.cx.diagnostic_count() == errors_before && !f.is_describing();
-    let repeats = info.end.can_repeat() && f.has("every") && f.has("for");
-    if is_valid && f.has(name) && f.has("for") && !repeats {
-        report_conflict(f, name, "for", "a fault can have only one end");
-    } else if let Some(until) = until.filter(|_| is_valid) {
-        check_ends_after_start(f, name, until, trigger);
-    } else if duration == Some(SimDuration::ZERO) {
-        f.report_zero("for", "the fault would end immediately");
-    } else if is_valid && is_required && duration.is_none() {
-        let title = format!("`{}` requires an end", f.name());
-        let diagnostic = Diagnostic::error(Code::S103, f.span_of(name), title)
-            .label("missing end time or duration");
-        f.report(diagnostic.help(format!("add `{name}` or `for`"), Vec::new()));
-    }
-    match (until, duration) {
-        (last, Some(duration)) if repeats => (FaultDuration::For(duration), last),
-        (Some(until), _) => (FaultDuration::Until(until), None),
-        (None, Some(duration)) => (FaultDuration::For(duration), None),
-        (None, None) => (FaultDuration::Forever, None),
-    }
-}
-
-/// Parses the period of a repeating fault. Partitions use `flap` instead, and repeated crashes must be listed
-/// separately.
-pub(super) fn parse_repeat_period(
-    f: &mut Fields<'_>,
-    info: &FaultInfo,
-    trigger: Option<&TriggerSpec>,
-    end: FaultDuration,
-) -> Option<SimDuration> {
-    if !info.end.can_repeat() {
-        return None;
-    }
-    let doc = "Period at which the fault repeats, until `until` or the end of the run";
-    let every = f.optional("every", positive_time(), doc)?;
-    let (Some(TriggerSpec::At(_)), FaultDuration::For(duration)) = (trigger, end) else {
-        let title = "`every` requires a fixed start time and a duration";
-        let diagnostic = Diagnostic::error(Code::S103, f.span_of("every"), title);
-        f.report(
-            diagnostic.label("cannot repeat this fault").help("specify `at` and `for`", Vec::new()),
+    let until = f.optional("until", time(), until_doc);
+    let duration = (info.end != FaultEnd::Instant)
+        .then(|| f.optional("for", positive_time(), duration_doc))
+        .flatten();
+    let (mut every, mut count) = (None, None);
+    if info.end != FaultEnd::Window {
+        every = f.optional(
+            "every",
+            positive_time(),
+            "Period at which the fault repeats, until `until`, `count` or the end of the run",
         );
-        return None;
-    };
-    if duration >= every {
-        let title = format!("this fault lasts {duration} but repeats every {every}");
-        let diagnostic = Diagnostic::error(Code::S105, f.span_of("every"), title);
-        f.report(diagnostic.label("the period must be longer than the duration"));
-        return None;
+        count = f.optional(
+            "count",
+            integer(1..=u64::MAX),
+            "Maximum number of activations, including the first. Requires `every`.",
+        );
     }
-    Some(every)
+    let repetition = every.map(|every| Repetition { every, until, count });
+    if f.cx.diagnostic_count() == errors_before && !f.is_describing() {
+        let missing = |field, title: &str, help| {
+            f.report(
+                Diagnostic::error(Code::S103, f.span_of(field), title)
+                    .label("incomplete timing")
+                    .help(help, Vec::new()),
+            )
+        };
+        let is_triggered = matches!(trigger, Some(TriggerSpec::When(_)));
+        match (every, duration) {
+            (None, _) if count.is_some() => missing(
+                "count",
+                "`count` requires `every`",
+                "add a period, such as `every: \"1s\"`",
+            ),
+            (None, _) if until.is_some() && info.end == FaultEnd::Instant => missing(
+                "until",
+                "this fault takes no time, so `until` requires `every`",
+                "remove `until`",
+            ),
+            (None, None) if until.is_none() && info.end == FaultEnd::Required => {
+                missing("until", &format!("`{}` requires an end", f.name()), "add `until` or `for`")
+            }
+            (None, Some(_)) if until.is_some() => {
+                report_conflict(f, "until", "for", "without `every`, a fault has only one end")
+            }
+            (Some(_), None) if info.end != FaultEnd::Instant => missing(
+                "every",
+                "`every` requires the duration of each activation",
+                "add one, such as `for: \"100ms\"`",
+            ),
+            (Some(_), _) if is_triggered && info.end != FaultEnd::Heal => missing(
+                "every",
+                "only a partition can repeat after an event",
+                "replace `when` with `at`",
+            ),
+            (Some(every), Some(duration)) if duration >= every => {
+                let title = format!("this fault lasts {duration} but repeats every {every}");
+                f.report(
+                    Diagnostic::error(Code::S105, f.span_of("every"), title)
+                        .label("the period must be longer than the duration"),
+                );
+            }
+            _ => until
+                .into_iter()
+                .for_each(|until| check_ends_after_start(f, "until", until, trigger)),
+        }
+    }
+    let end = duration
+        .map(FaultDuration::For)
+        .or(until.filter(|_| every.is_none()).map(FaultDuration::Until));
+    (end.unwrap_or(FaultDuration::Forever), repetition)
 }
 
 /// Reports an error if the fault could end before it starts.
@@ -350,7 +390,7 @@ fn check_ends_after_start(
     let (start, field) = match trigger {
         None => (SimDuration::ZERO, ""),
         Some(TriggerSpec::At(at)) => (*at, "at"),
-        Some(TriggerSpec::Between(_, latest)) => (*latest, "between"),
+        Some(TriggerSpec::Between(_, latest)) => (*latest, "at"),
         Some(TriggerSpec::When(_)) => {
             let title = format!(
                 "`{name}` is an absolute time, but the start time of this fault is unknown"
@@ -358,7 +398,7 @@ fn check_ends_after_start(
             let diagnostic = Diagnostic::error(Code::S106, f.span_of(name), title)
                 .label("may be before the fault starts")
                 .secondary_label(f.span_of("when"), "triggered by an event");
-            let help = "use a duration instead, such as `for: \"1s\"`";
+            let help = "use `for`, or `count` for a fault that repeats";
             f.report(diagnostic.help(help, Vec::new()));
             return;
         }
@@ -371,7 +411,8 @@ fn check_ends_after_start(
     if field.is_empty() {
         diagnostic = diagnostic.label("the fault is active from the start of the run");
     } else {
-        let latest = if field == "between" { " at the latest" } else { "" };
+        let latest =
+            if matches!(trigger, Some(TriggerSpec::Between(..))) { " at the latest" } else { "" };
         diagnostic = diagnostic
             .label("must be after the start")
             .secondary_label(f.span_of(field), format!("the fault starts at {start}{latest}"));
@@ -390,6 +431,8 @@ pub enum FaultStart {
     Simultaneous,
     /// Starts on a trigger if one is given, and otherwise at the start of the run.
     OptionalTrigger,
+    /// Starts at a fixed time if one is given, and otherwise at the start of the run.
+    OptionalTime,
     /// Always starts at the start of the run.
     AtStart,
 }
@@ -401,11 +444,15 @@ pub enum FaultEnd {
     Required,
     /// Takes an optional end, and can repeat.
     Optional,
-    /// Takes an optional end, at which the node restarts.
+    /// Takes an optional end, at which the node restarts, and can repeat.
     Restart,
-    /// Takes an optional end, at which the partition heals.
+    /// Takes an optional end, at which the partition heals, and can repeat.
     Heal,
-    /// Never ends.
+    /// Takes an optional end. The fault is itself a series of events, so it does not repeat.
+    Window,
+    /// Takes no time, and can repeat.
+    Instant,
+    /// Neither ends nor repeats.
     Never,
 }
 

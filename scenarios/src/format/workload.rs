@@ -13,6 +13,7 @@ use super::delay::{DISTRIBUTIONS, delay_distribution};
 use super::entry::ConfiguredProtocol;
 use super::nodes::{NodeSet, nodes};
 use super::settings::with_words;
+use super::triggers::{TriggerSpec, start_time};
 use crate::overlay::duration_from_nanos;
 use crate::syntax::choices::options;
 use crate::syntax::diagnostic::{Code, Diagnostic};
@@ -22,7 +23,7 @@ use crate::syntax::forms::{Constructor, Form, Leaf, either, list, structure};
 use crate::syntax::message_text::sanitize_input;
 use crate::syntax::raw::ShallowValue;
 use crate::syntax::resolved::RonValue;
-use crate::syntax::scalars::{flag, integer, number, positive_time, size, time, to_quoted_ron};
+use crate::syntax::scalars::{flag, integer, number, positive_time, size, time};
 use crate::syntax::source_span::SourceSpan;
 use crate::syntax::vocabulary::{NOTHING, Vocabulary};
 
@@ -144,9 +145,10 @@ pub(super) fn parse_workload(
         let schedule = parse_schedule(f);
         let doc = "Make each payload unique: `hello 2` for a repetition or another node, and `hello #2` for another entry. With `false`, checkers can only count equal payloads. Default: true.";
         let is_unique = f.optional("numbered", flag(), doc).unwrap_or(true);
-        let doc = "Issue the request that a repeated entry would issue with this number, such as `hello 2`. Requires `at`.";
-        let repetition =
-            f.has("at").then(|| f.optional("number", integer(1..=u64::MAX), doc)).flatten();
+        let doc = "Issue the request that a repeated entry would issue with this number, such as `hello 2`. Only for a single request.";
+        let repetition = matches!(schedule, RequestSchedule::Once { .. })
+            .then(|| f.optional("number", integer(1..=u64::MAX), doc))
+            .flatten();
         let doc = "Nodes that issue the request. A random set is sampled once for all repetitions. Defaults to `All` in a scenario without `protocol`.";
         let form = if has_shorthand { nodes().or(NodeSet::All) } else { nodes() };
         let node = f.field("node", form, doc);
@@ -203,7 +205,7 @@ pub(super) fn parse_workload(
         }
     });
     let entries = list(entry.display_name("a workload entry"));
-    let doc = "Client requests, issued once (`at`) or repeatedly (`every`, `rate` or `clients`)";
+    let doc = "Client requests, issued once or repeatedly (`every`, `rate` or `clients`)";
     let mut entries = f.field("workload", entries, doc);
     for (entry, text) in entries.iter_mut().zip(f.item_lines("workload")) {
         entry.text = text;
@@ -274,36 +276,38 @@ fn describe_roles(protocol: &ConfiguredProtocol, nodes: u32) -> String {
 }
 
 fn parse_schedule(f: &mut Fields<'_>) -> RequestSchedule {
-    let at = f.optional("at", time(), "Time since the start of the run");
+    let doc = "Time of the request, measured from the start of the run. A repeated entry starts at this time, by default 0s.";
+    let start = f.optional("at", start_time(), doc);
+    let at = if let Some(TriggerSpec::At(at)) = start { at } else { SimDuration::ZERO };
     let doc = "Fixed period or distribution of the intervals between requests. Requests after the first are numbered.";
     let every = f.optional("every", request_interval(), doc);
     let doc = "Poisson arrivals at this total rate, divided among the nodes that accept requests. An alternative to `every`.";
     let rate = f.optional("rate", request_rate(), doc);
     let mean = rate.and_then(|rate| duration_from_nanos(1e9 / rate));
     let every = every.or(mean.map(RequestInterval::Poisson)).or(parse_closed_loop(f));
-    let doc = "Time of the first repeated request or, with a distribution, the start of the first interval. Default: 0s.";
-    let from = f.optional("from", time(), doc);
-    if every.is_some() && from.is_none() && !f.has("from") {
-        f.record("from", to_quoted_ron(&SimDuration::ZERO));
-    }
     let ramp = structure(parse_ramp);
     let doc =
         "Change the request rate linearly, as in a load test. By default, the rate is constant.";
     let ramp = f.optional("ramp", ramp, doc);
     let doc = "Time at which repeated requests stop";
     let until = f.optional("until", time(), doc);
+    let duration = f.optional("for", positive_time(), "Duration for which the requests repeat");
+    let until = until.or(duration.map(|it| at.saturating_add(it)));
     let doc = "Maximum number of repeated requests per node, including the first";
     let count = f.optional("count", integer(1..=u64::MAX), doc);
     if !f.is_describing()
-        && let Some(diagnostic) = validate_schedule(f, every.as_ref(), from, until)
+        && let Some(diagnostic) = validate_schedule(f, every.as_ref(), start.as_ref(), until)
     {
         f.report(diagnostic);
     }
-    match every {
-        Some(every) => {
-            RequestSchedule::Repeated { every, ramp, from: from.unwrap_or_default(), until, count }
+    match (every, start) {
+        (Some(every), _) => RequestSchedule::Repeated { every, ramp, from: at, until, count },
+        // The first random interval precedes the first request.
+        (None, Some(TriggerSpec::Between(min, max))) if max > SimDuration::ZERO => {
+            let every = RequestInterval::Random(Delay::Uniform { min, max });
+            RequestSchedule::Repeated { every, ramp, from: at, until, count: Some(1) }
         }
-        None => RequestSchedule::Once { at: at.unwrap_or_default() },
+        (None, _) => RequestSchedule::Once { at },
     }
 }
 
@@ -334,7 +338,7 @@ fn parse_ramp(f: &mut Fields<'_>) -> Ramp {
         reason = "the factor is between 0 and 1000"
     )]
     let permille = (factor * 1_000.0).round() as u32;
-    let duration = f.field("over", positive_time(), "Duration of the ramp, starting at `from`");
+    let duration = f.field("over", positive_time(), "Duration of the ramp, starting at `at`");
     Ramp { permille, duration }
 }
 
@@ -344,9 +348,9 @@ options! {
         example_template: "workload: [(every: .., until: \"1s\", node: All, do: Multicast(\"hello\"))]",
         parent: Some(&DISTRIBUTIONS.vocabulary),
     }
-    /// Constant interval, with the first request at `from`
+    /// Constant interval, with the first request at `at`
     "\"20ms\"" => (),
-    /// Constant interval, with the first request one interval after `from`
+    /// Constant interval, with the first request one interval after `at`
     "Fixed(\"20ms\")" => (),
     /// Poisson arrivals at each node, as if from many independent clients
     "Exponential(mean: \"20ms\")" => (),
@@ -410,13 +414,14 @@ fn is_always_zero(every: &RequestInterval) -> bool {
 fn validate_schedule(
     f: &Fields<'_>,
     every: Option<&RequestInterval>,
-    from: Option<SimDuration>,
+    start: Option<&TriggerSpec>,
     until: Option<SimDuration>,
 ) -> Option<Diagnostic> {
     let span = |name| f.span_of(name);
-    let mut given = ["at", "every", "rate", "clients"].into_iter().filter(|name| f.has(name));
+    let mut given = ["every", "rate", "clients"].into_iter().filter(|name| f.has(name));
     let first = given.next();
-    if let Some((first, second)) = first.zip(given.next()) {
+    let ends = (f.has("until") && f.has("for")).then_some(("until", "for"));
+    if let Some((first, second)) = first.zip(given.next()).or(ends) {
         let title = format!("`{first}` and `{second}` are mutually exclusive");
         let diagnostic =
             Diagnostic::error(Code::S106, span(second), title).label("specify only one");
@@ -425,13 +430,13 @@ fn validate_schedule(
     match first {
         Some("clients") if f.has("ramp") => Some(
             Diagnostic::error(Code::S106, span("ramp"), "a closed loop has no rate to ramp")
-                .label("add entries with a later `from` instead"),
+                .label("add entries with a later `at` instead"),
         ),
         _ if f.has("think") && !f.has("clients") => Some(
             Diagnostic::error(Code::S106, span("think"), "`think` requires `clients`")
                 .label("only closed-loop clients have a think time"),
         ),
-        None => {
+        None if !f.has("at") => {
             let diagnostic = Diagnostic::error(
                 Code::S103,
                 span("at"),
@@ -443,18 +448,26 @@ fn validate_schedule(
                     .help("add `at: \"1ms\"`, or `every: \"20ms\", until: \"4s\"`", Vec::new()),
             )
         }
-        Some("at") => {
-            let name = ["from", "ramp", "until", "count"].into_iter().find(|name| f.has(name))?;
-            let title = format!("`{name}` can be used with `every`, but not with `at`");
+        None => {
+            let name = ["ramp", "until", "for", "count"].into_iter().find(|name| f.has(name))?;
+            let title = format!("`{name}` requires `every`, `rate` or `clients`");
             let diagnostic = Diagnostic::error(Code::S106, span(name), title)
                 .label("this entry does not repeat");
             Some(diagnostic.secondary_label(span("at"), "runs once at this time"))
         }
-        Some(name) if !f.has("until") && !f.has("count") => {
+        Some(_) if matches!(start, Some(TriggerSpec::Between(..))) => Some(
+            Diagnostic::error(
+                Code::S106,
+                span("at"),
+                "only a single request can have a random time",
+            )
+            .label("for random intervals, use a distribution in `every`"),
+        ),
+        Some(name) if !f.has("until") && !f.has("for") && !f.has("count") => {
             let diagnostic = Diagnostic::error(Code::S103, span(name), "`until` is missing");
             Some(
                 diagnostic.label("repeats without a limit").note(
-                    "set `until` to the end time, or `count` to the maximum number of requests per node",
+                    "set `until` to the end time, `for` to the duration, or `count` to the maximum number of requests per node",
                 ),
             )
         }
@@ -463,10 +476,14 @@ fn validate_schedule(
                 Diagnostic::error(Code::S105, span("every"), "`every` is out of range");
             Some(diagnostic.label("the interval is always zero, so time would never advance"))
         }
-        Some(_) if until.is_some_and(|until| until <= from.unwrap_or_default()) => {
+        Some(_)
+            if until.is_some_and(|until| {
+                until <= if let Some(TriggerSpec::At(at)) = start { *at } else { SimDuration::ZERO }
+            }) =>
+        {
             let diagnostic =
                 Diagnostic::error(Code::S105, span("until"), "this workload entry never runs");
-            Some(diagnostic.label("`until` must be after `from`"))
+            Some(diagnostic.label("`until` must be after `at`"))
         }
         Some(_) => None,
     }

@@ -8,6 +8,8 @@ use crate::format::MetricUnit;
 
 /// The name of the metric by which sweeps compare protocols.
 pub(crate) const MESSAGES_PER_REQUEST: &str = "messages_per_request";
+/// The name of the metric that counts the messages which a protocol sends without any request.
+pub const BACKGROUND_SENDS: &str = "background_sends";
 
 /// A function that extracts a metric from a run. Returns `None` if the value is unknown.
 type MetricExtractor = fn(&Metrics) -> Option<MetricValue>;
@@ -63,11 +65,28 @@ pub(super) const BUILTIN_METRICS: &[BuiltinMetric] = &[
         "messages to other nodes that the protocol passed to its links, excluding link-level retransmissions, \
             acknowledgments and forwarding",
     ),
-    builtin_metric(
-        MESSAGES_PER_REQUEST,
-        |run| MetricValue::ratio(run.counters.sends, run.counters.requests),
-        "message complexity: the protocol's messages per request, without link overhead (`sends` / `requests`)",
-    ),
+    BuiltinMetric {
+        windowing: Windowing::WholeRun,
+        ..builtin_metric(
+            MESSAGES_PER_REQUEST,
+            |run| {
+                MetricValue::ratio(
+                    run.counters.sends.checked_sub(run.background?.sends)?,
+                    run.counters.requests,
+                )
+            },
+            "message complexity: the protocol's messages per request, without link overhead and background traffic \
+            ((`sends` - `background_sends`) / `requests`)",
+        )
+    },
+    BuiltinMetric {
+        windowing: Windowing::WholeRun,
+        ..builtin_metric(
+            BACKGROUND_SENDS,
+            |run| Some(run.background?.sends.into()),
+            "background traffic, such as heartbeats: `sends` in the same run without its workload",
+        )
+    },
     BuiltinMetric {
         windowing: Windowing::WholeRun,
         ..builtin_metric(

@@ -26,6 +26,9 @@ use crate::{marks, metrics};
 /// if it lacks a [permit](Reader::request_permit).
 pub type Selector = fn(&mut dyn Reader) -> Option<ConfiguredProtocol>;
 
+/// The family of a protocol that was not assigned to one.
+pub(super) const NO_FAMILY: &str = "Custom";
+
 type SpanDecoder = fn(&[u8]) -> Option<RequestSpan>;
 
 /// A protocol in the registry: everything that its types declare.
@@ -33,6 +36,8 @@ type SpanDecoder = fn(&[u8]) -> Option<RequestSpan>;
 pub struct RegistryEntry {
     /// The name, documentation and guarantees.
     pub info: &'static ProtocolInfo,
+    /// The heading under which lists show the protocol.
+    pub family: &'static str,
     /// The guarantee that the protocol requires of its links.
     pub required_links: LinkGuarantee,
     /// The properties of the port, followed by the invariants of the layers.
@@ -74,6 +79,7 @@ impl RegistryEntry {
         let (is_opaque, has_disk, invariants) = inspect(R::layers);
         let mut entry = RegistryEntry {
             info: &R::INFO,
+            family: NO_FAMILY,
             required_links: R::Links::GUARANTEE,
             properties: property_infos(&property_specs::<R::Port>()),
             invariants: Vec::new(),
@@ -198,7 +204,7 @@ impl RegistryEntry {
             return Some((self.configure)(self.clone(), arguments));
         };
         let mut selected = select(arguments)?;
-        selected.entry.selector = self.selector;
+        (selected.entry.selector, selected.entry.family) = (self.selector, self.family);
         Some(selected)
     }
 

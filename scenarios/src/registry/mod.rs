@@ -60,6 +60,16 @@ impl Registry {
         self
     }
 
+    /// Assigns the protocols that have no family yet to `family`, the heading under which lists show them.
+    #[must_use]
+    pub fn in_family(mut self, family: &'static str) -> Registry {
+        self.entries
+            .iter_mut()
+            .filter(|it| it.family == entry::NO_FAMILY)
+            .for_each(|it| it.family = family);
+        self
+    }
+
     /// Adds a function that releases the resources that a protocol shares between runs, such as child processes.
     #[must_use]
     pub fn with_cleanup(mut self, cleanup: fn()) -> Registry {

@@ -55,7 +55,7 @@ use judge::{describe_faults, judge};
 pub use limitations::real_time_limitations;
 pub use plan::{FaultReport, PartitionLayout, fault_names, partition_layouts};
 pub(crate) use plan::{job_streams, percentile, stable_fault_names, with_sampled_nodes};
-pub use playback::{Playback, StateChange, StatusChange, inspect, playback};
+pub use playback::{Playback, StatusChange, inspect, playback};
 pub use profile::CheckerProfile;
 pub use step::ExplanationStep;
 

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::run::policy::Policy;
 use engine::sim::{AnyEngine, PropertyVerdict};
-use engine::trace::Trace;
+use engine::trace::{StateDiff, Trace};
 use kernel::id::NodeId;
 use kernel::port_spec::RequestSpan;
 use kernel::property;
@@ -28,13 +28,16 @@ const EVENTS_MAX: u64 = 20_000;
 /// States are captured only if events × nodes is at most this value. Every property is evaluated after each event, and
 /// most properties keep state for each node.
 const NODE_CHECKS_MAX: u64 = 20_000_000;
-/// Maximum total size of the captured states, in bytes.
-const STATE_BYTES_MAX: usize = 32 << 20;
+/// Maximum total size of the states that are formatted and compared, in bytes. It limits the time of a capture.
+const STATE_BYTES_MAX: usize = 256 << 20;
 /// The number of times at which phases are sampled outside the window of an excerpt.
 const PHASE_SAMPLES: u64 = 2_000;
 
 /// Maximum length of the detail of a summary.
 const DETAIL_CHARS_MAX: usize = 40;
+
+/// Maximum number of items in a summary. The last ones are kept.
+const ITEMS_MAX: usize = 12;
 
 /// The events, assertion statuses and node states of a run.
 #[derive(Clone, Debug, Default)]
@@ -46,7 +49,9 @@ pub struct Playback {
     /// The changes of assertion statuses, in event order. Empty for long runs.
     pub statuses: Vec<StatusChange>,
     /// The changes of node states, in event order. Empty for long runs.
-    pub states: Vec<StateChange>,
+    pub states: Vec<StateDiff>,
+    /// The first event that `states` does not cover, if the states are too large to capture until the end.
+    pub states_end: Option<u64>,
     /// The changes of state summaries: the number of the event (0 at the start), the node, its new summary and the time.
     pub summaries: Vec<(u64, NodeId, StateSummary, SimTime)>,
     /// The spans of the requests that ended within the trace, each with its node and its end.
@@ -66,17 +71,6 @@ pub struct StatusChange {
     pub assertion: String,
     /// The new status. `Pending` means that the property has an open obligation.
     pub status: AssertionStatus,
-}
-
-/// A change in the state of a node.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct StateChange {
-    /// The number of the event that changed the state, or 0 for the initial state.
-    pub event: u64,
-    /// The node whose state changed.
-    pub node: NodeId,
-    /// The new protocol state and disk contents, as text.
-    pub text: String,
 }
 
 /// Reruns a scenario once and captures its playback data. If `events`, the length of the run, is given and small enough, that
@@ -129,7 +123,9 @@ pub(super) struct Capture<'a> {
     summaries: Vec<StateSummary>,
     states: BTreeMap<NodeId, String>,
     statuses: BTreeMap<usize, AssertionStatus>,
-    /// The remaining space for states. States and statuses are not captured if it is 0.
+    /// Whether states and statuses are captured.
+    has_states: bool,
+    /// The total size of the states that have been formatted.
     state_bytes: usize,
     /// The spans of each request.
     requests: BTreeMap<String, Vec<(NodeId, Moment, RequestSpan)>>,
@@ -146,7 +142,8 @@ impl<'a> Capture<'a> {
             summaries: vec![StateSummary::default(); scenario.nodes as usize],
             states: BTreeMap::new(),
             statuses: BTreeMap::new(),
-            state_bytes: if has_states { STATE_BYTES_MAX } else { 0 },
+            has_states,
+            state_bytes: 0,
             requests: BTreeMap::new(),
         }
     }
@@ -154,7 +151,7 @@ impl<'a> Capture<'a> {
     /// Executes the scenario with this probe, and returns the trace if one is recorded.
     pub(super) fn run(&mut self, recording: Option<RecordingOptions>) -> Option<Trace> {
         let scenario = self.scenario;
-        let properties = property_assertions(scenario).filter(|_| self.state_bytes > 0);
+        let properties = property_assertions(scenario).filter(|_| self.has_states);
         let checks = CheckSelection::only(
             properties.map(|(index, ..)| scenario.expect[index].kind.subject()),
         );
@@ -198,6 +195,7 @@ impl<'a> Capture<'a> {
         if let Some((end, _)) = summary.detail.char_indices().nth(DETAIL_CHARS_MAX) {
             summary.detail.replace_range(end.., "…");
         }
+        summary.items.drain(..summary.items.len().saturating_sub(ITEMS_MAX));
         if summary != self.summaries[node.index()] {
             self.summaries[node.index()] = summary.clone();
             self.playback.summaries.push((self.target, node, summary, engine.position().at));
@@ -206,12 +204,16 @@ impl<'a> Capture<'a> {
 
     fn capture_states(&mut self, engine: &AnyEngine<'_>, nodes: BTreeSet<NodeId>) {
         let event = self.target;
-        for node in nodes {
-            let text = engine.format_state(node);
-            if self.states.get(&node) != Some(&text) {
-                self.state_bytes = self.state_bytes.saturating_sub(text.len());
-                self.states.insert(node, text.clone());
-                self.playback.states.push(StateChange { event, node, text });
+        if self.state_bytes > STATE_BYTES_MAX {
+            self.playback.states_end.get_or_insert(event);
+        }
+        for node in nodes.into_iter().filter(|_| self.playback.states_end.is_none()) {
+            let (text, previous) =
+                (engine.format_state(node), self.states.entry(node).or_default());
+            self.state_bytes += text.len();
+            if *previous != text {
+                self.playback.states.push(StateDiff::new(event, node, previous, &text));
+                *previous = text;
             }
         }
         for ((index, ..), verdict) in property_assertions(self.scenario).zip(engine.verdicts()) {
@@ -250,7 +252,7 @@ impl Inspector for Capture<'_> {
         if Policy::of(self.scenario).has_state_machines {
             nodes.iter().for_each(|node| self.capture_summary(engine, *node));
         }
-        if self.state_bytes > 0 {
+        if self.has_states {
             self.capture_states(engine, nodes);
         }
         (self.target, self.previous) = (next, now);

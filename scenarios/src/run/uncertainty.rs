@@ -46,7 +46,7 @@ impl DistributedRun {
             let is_violated = |outcome: &SimOutcome| is_violated(outcome, verdict);
             let is_uncertain = match (&assertion.kind, result.status) {
                 (_, AssertionStatus::Pending | AssertionStatus::NotExercised) => false,
-                (AssertionKind::Eventually { .. }, _) => {
+                (AssertionKind::Eventually { .. } | AssertionKind::Outputs(_), _) => {
                     is_violated(&strict) != is_violated(&lenient)
                 }
                 (AssertionKind::Always { .. }, AssertionStatus::Violated) if verdict.is_some() => {

@@ -213,17 +213,16 @@ impl Session {
     /// # Errors
     /// Fails if the fault is invalid, has its own start, would have no effect or must be known before the nodes boot, or if the run has ended.
     pub fn inject(&mut self, fault: &str) -> Result<FaultHandle, ScriptError> {
-        if ["at", "between", "when", "every"]
-            .into_iter()
-            .any(|it| source_of(fault, None, &[it]).is_some())
-        {
+        if ["at", "when"].into_iter().any(|it| source_of(fault, None, &[it]).is_some()) {
             return Err(ScriptError::Unsupported(
-                "an injected fault starts at once; remove its `at`, `between`, `when` or `every`",
+                "an injected fault starts at once; remove its `at` or `when`",
             ));
         }
         let at = self.run.reserve_instant()?;
         let parsed = self.parse_fault(fault, at)?;
-        if !can_inject(&parsed.kind) {
+        if !can_inject(&parsed.kind)
+            || parsed.repetition.is_some() && !parsed.kind.traits().is_partition
+        {
             return Err(ScriptError::Unsupported(
                 "this fault must be known before the nodes boot; declare it in the scenario's `faults`",
             ));
@@ -249,8 +248,16 @@ impl Session {
             .get(fault.0)
             .ok_or(ScriptError::Unsupported("this fault belongs to another run"))?;
         let definition = &mut self.scenario.faults[*index].definition;
-        if definition.kind.info().end == FaultEnd::Never {
+        if matches!(definition.kind.info().end, FaultEnd::Never | FaultEnd::Instant) {
             return Err(ScriptError::Unsupported("this kind of fault has no end"));
+        }
+        if let Some(repetition) =
+            definition.repetition.as_mut().filter(|it| it.until.is_none() && it.count.is_none())
+        {
+            let at = self.run.reserve_instant()?;
+            repetition.until = Some(at);
+            self.run.end_fault(indices, at);
+            return self.run_until(SimTime::ZERO.after(at));
         }
         if definition.end != FaultDuration::Forever {
             return Err(ScriptError::Unsupported("this fault already has an end"));

@@ -34,7 +34,10 @@ impl Reached {
         let fired = run.faults.iter().filter(|it| it.fired > 0);
         let listed = fired.filter_map(|report| match scenario.faults.get(report.number as usize) {
             // A search models bursts of loss as a flapping isolation.
-            Some(fault) if matches!(fault.kind, FaultKind::Isolate { flap: Some(_), .. }) => {
+            Some(fault)
+                if matches!(fault.kind, FaultKind::Isolate { .. })
+                    && fault.repetition.is_some() =>
+            {
                 Some(FaultFamily::Losses)
             }
             Some(fault) => fault.kind.family(fault.end).filter(|it| {

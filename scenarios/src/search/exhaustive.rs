@@ -190,7 +190,7 @@ fn coverage_gap(
     let can_lose_more = !scenario.links.is_assumed() && bounds.losses < u8::MAX;
     let exceeds_bounds = |fault: &&FaultSpec| match fault.kind {
         FaultKind::Crash { .. } => {
-            fault.every.is_some()
+            fault.repetition.is_some()
                 || bounds.crashes < needed.crashes
                 || bounds.restarts < needed.restarts && fault.end != FaultDuration::Forever
         }
@@ -381,7 +381,9 @@ fn skip_reason(assertion: &Assertion) -> Option<&'static str> {
             Some("infinite executions are not detected")
         }
         AssertionKind::Always { .. } | AssertionKind::Eventually { .. } => None,
-        AssertionKind::Sometimes { .. } => Some("only `always` and `eventually` are explored"),
+        AssertionKind::Sometimes { .. } | AssertionKind::Outputs(_) => {
+            Some("only `always` and `eventually` are explored")
+        }
         AssertionKind::Metric { .. } | AssertionKind::Recovery { .. } => {
             Some("metrics need a simulated run")
         }

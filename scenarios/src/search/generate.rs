@@ -8,8 +8,8 @@ use super::perturbation::{LinkLatency, Perturbation};
 use super::rng::FaultRng;
 use crate::format::{
     BehaviorSpec, Delay, DelayedMessage, DiskAfterCrash, Drift, FaultDefinition, FaultFamily,
-    FaultKind, Flap, LostReceivers, MessageSelector, NodeSet, Offset, Probability, ResumeOrder,
-    Skew, TriggerEvent, TriggerSpec,
+    FaultKind, LostReceivers, MessageSelector, NodeSet, Offset, Probability, Repetition,
+    ResumeOrder, Skew, TriggerEvent, TriggerSpec,
 };
 
 /// The shares of the runs that have rounds of faults, and a fault storm. The others have a few faults. Each kind of run finds
@@ -256,7 +256,15 @@ impl Chaos {
             _ => {
                 let down = self.percent_of_horizon(1 + rng.below(5));
                 let up = self.percent_of_horizon(1 + rng.below(10));
-                FaultKind::Isolate { node, flap: Some(Flap { down, up }) }
+                let repetition = Repetition {
+                    every: down.saturating_add(up),
+                    until: Some(self.horizon),
+                    count: None,
+                };
+                return FaultDefinition {
+                    repetition: Some(repetition),
+                    ..isolate(node).starting(TriggerSpec::At(SimDuration::ZERO)).lasting(down)
+                };
             }
         };
         FaultDefinition::new(kind).starting(TriggerSpec::At(SimDuration::ZERO)).until(self.horizon)
@@ -288,11 +296,10 @@ impl Chaos {
             0 if node != other => FaultDefinition::new(FaultKind::OneWay {
                 from: NodeSet::One(node),
                 to: NodeSet::One(other),
-                flap: None,
             }),
             1 if self.nodes > 2 => {
                 let groups = self.random_groups(rng);
-                FaultDefinition::new(FaultKind::Partition { groups, flap: None })
+                FaultDefinition::new(FaultKind::Partition { groups })
             }
             _ => isolate(self.random_target(&trigger, rng)),
         };
@@ -337,7 +344,7 @@ impl Chaos {
                 let restart = crash(node.clone());
                 let kind = match choice {
                     3 => FaultKind::TornWrite { node },
-                    _ => FaultKind::LostWrites { node, count: 1 + rng.below(3) },
+                    _ => FaultKind::LostWrites { node, writes: 1 + rng.below(3) },
                 };
                 let (trigger, duration) = (self.node_trigger(rng), self.random_duration(rng));
                 let restart = restart.starting(trigger).lasting(duration);
@@ -542,7 +549,7 @@ pub(super) const fn pause(node: NodeSet) -> FaultDefinition {
 }
 
 pub(super) const fn isolate(node: NodeSet) -> FaultDefinition {
-    FaultDefinition::new(FaultKind::Isolate { node, flap: None })
+    FaultDefinition::new(FaultKind::Isolate { node })
 }
 
 fn byzantine(node: NodeSet, behavior: BehaviorSpec) -> FaultDefinition {

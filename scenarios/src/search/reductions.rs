@@ -151,14 +151,18 @@ impl ReductionCollector<'_> {
         match value {
             RonValue::Leaf(text) => self.add_replacements(simpler_scalars(text)),
             RonValue::Struct(name, fields) => {
-                self.add_replacements(single_request(name, fields));
+                self.add_replacements(without_repetition(name, fields));
                 for (index, (key, value)) in fields.iter().enumerate() {
                     // Keep `do`, whose values are meaningful to the reader. Keep `fifo`, because removing it could
                     // produce a failure that the original network rules out. Without `think`, clients issue more requests.
                     if value.is_default() || matches!(*key, "do" | "fifo" | "think") {
                         continue;
                     }
-                    if !(self.keeps_fault_ends && is_fault_end_field(key)) {
+                    // Without its limit, a fault would repeat more often.
+                    let limits_repetition = matches!(*key, "count" | "until")
+                        && !name.is_empty()
+                        && fields.iter().any(|it| it.0 == "every");
+                    if !(self.keeps_fault_ends && is_fault_end_field(key) || limits_repetition) {
                         self.add(Edit::Remove(index..index + 1));
                     }
                     match self.target_fields.contains(key) {
@@ -263,16 +267,19 @@ impl ReductionCollector<'_> {
     }
 }
 
-/// Converts a repeated job into a single request. Returns `None` for any other value.
-fn single_request(name: &str, fields: &[(&'static str, RonValue)]) -> Option<RonValue> {
+/// Converts a repeated job into a single request, or a repeated fault into a single activation. Returns `None` for any other value.
+fn without_repetition(name: &str, fields: &[(&'static str, RonValue)]) -> Option<RonValue> {
     let find_field = |name: &str| fields.iter().find(|(key, _)| *key == name);
+    if find_field("every").is_some() && find_field("do").is_none() {
+        let others = fields.iter().filter(|(key, _)| !matches!(*key, "every" | "count" | "until"));
+        return Some(RonValue::Struct(name.to_owned(), others.cloned().collect()));
+    }
     find_field("every")
         .or(find_field("rate"))
         .or(find_field("clients"))
         .filter(|_| find_field("do").is_some())?;
-    let from = find_field("from").map(|(_, from)| from.clone());
-    let at = from.unwrap_or_else(|| RonValue::text("0s"));
-    let repeated = ["every", "rate", "clients", "think", "from", "until", "count"];
+    let at = find_field("at").map_or_else(|| RonValue::text("0s"), |(_, at)| at.clone());
+    let repeated = ["every", "rate", "clients", "think", "at", "until", "for", "count"];
     let others = fields.iter().filter(|(key, _)| !repeated.contains(key));
     let all = std::iter::once(("at", at)).chain(others.cloned());
     Some(RonValue::Struct(name.to_owned(), all.collect()))

@@ -145,7 +145,7 @@ mod tests {
         assert_eq!(without_1(Range(2, 3)), Some(Range(1, 2)));
         assert_eq!(without_1(One(1)), None);
         assert_eq!(without_1(All), Some(All));
-        let groups = |groups| FaultKind::Partition { groups, flap: None };
+        let groups = |groups| FaultKind::Partition { groups };
         let mut filter = |_, set: &mut NodeSet| renumber_set(set, 1);
         let mut partition = groups(vec![Range(0, 1), Range(2, 3)]);
         assert!(partition.retain_nodes(&mut filter));

@@ -323,6 +323,7 @@ mod tests {
             report.add(
                 seed,
                 Trial {
+                    is_suspect: false,
                     has_hosting_error: false,
                     seed,
                     fingerprint: 0,

@@ -200,10 +200,9 @@ impl Chaos {
     fn cuts(&self, victim: u32, rng: &mut FaultRng) -> Vec<FaultDefinition> {
         match rng.below(4) {
             0 => Vec::new(),
-            1 if self.nodes > 3 => vec![FaultDefinition::new(FaultKind::Partition {
-                groups: self.random_groups(rng),
-                flap: None,
-            })],
+            1 if self.nodes > 3 => {
+                vec![FaultDefinition::new(FaultKind::Partition { groups: self.random_groups(rng) })]
+            }
             1 | 2 => vec![isolate(NodeSet::One(victim))],
             _ => {
                 let cut = |from| {
@@ -213,7 +212,6 @@ impl Chaos {
                         FaultDefinition::new(FaultKind::OneWay {
                             from: NodeSet::One(from),
                             to: NodeSet::List(to),
-                            flap: None,
                         })
                     })
                 };

@@ -135,12 +135,14 @@ impl Search<'_> {
 
     /// Returns whether the search checks this assertion.
     ///
-    /// If the search injects faults, it skips metric assertions and the properties that the protocol guarantees only in
+    /// If the search injects faults, it skips metric and `outputs` assertions, and the properties that the protocol guarantees only in
     /// fault-free runs. Assertions in `requested` are never skipped.
     #[must_use]
     pub fn checks(&self, assertion: &Assertion) -> bool {
         let needs_fault_free_run = match &assertion.kind {
-            AssertionKind::Metric { .. } | AssertionKind::Recovery { .. } => true,
+            AssertionKind::Outputs(_)
+            | AssertionKind::Metric { .. }
+            | AssertionKind::Recovery { .. } => true,
             AssertionKind::Always { property } | AssertionKind::Eventually { property, .. } => {
                 self.scenario.protocol.entry.info.fault_free_only.contains(&property.as_str())
             }
@@ -160,7 +162,9 @@ impl Search<'_> {
             AssertionKind::Always { property } | AssertionKind::Eventually { property, .. } => {
                 self.scenario.expect_violation.contains(property)
             }
-            AssertionKind::Metric { .. } | AssertionKind::Recovery { .. } => false,
+            AssertionKind::Outputs(_)
+            | AssertionKind::Metric { .. }
+            | AssertionKind::Recovery { .. } => false,
         };
         let checked = self.scenario.expect.iter().filter(|it| self.checks(it));
         let goal =

@@ -185,15 +185,12 @@ impl TimedFaults {
             (FaultFamily::Pauses, _) => pause(node).kind,
             (FaultFamily::Partitions, choice) if choice == 0 || mark.is_some() => isolate(one).kind,
             (FaultFamily::Partitions, 1) => {
-                FaultKind::OneWay { from: one, to: NodeSet::One(other), flap: None }
+                FaultKind::OneWay { from: one, to: NodeSet::One(other) }
             }
             (FaultFamily::Partitions, _) => {
                 let (near, far) = (0..self.nodes)
                     .partition(|it| *it == first || *it != other && rng.below(2) == 0);
-                FaultKind::Partition {
-                    groups: vec![NodeSet::List(near), NodeSet::List(far)],
-                    flap: None,
-                }
+                FaultKind::Partition { groups: vec![NodeSet::List(near), NodeSet::List(far)] }
             }
             (FaultFamily::Losses, _) => FaultKind::Omission {
                 node,

@@ -90,6 +90,21 @@ impl OutputPath {
         self.locate(File::create_new(self).and_then(|mut file| file.write_all(bytes.as_ref())))
     }
 
+    /// Like [`OutputPath::write_new`], for a file that only its owner may read on Unix.
+    pub fn write_private(&self, bytes: impl AsRef<[u8]>) -> io::Result<()> {
+        self.prepare()?;
+        let mut options = File::options();
+        #[cfg(unix)]
+        std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
+        self.locate(
+            options
+                .write(true)
+                .create_new(true)
+                .open(self)
+                .and_then(|mut file| file.write_all(bytes.as_ref())),
+        )
+    }
+
     /// Opens or creates a log, whose contents must be readable while it grows.
     pub fn append(&self) -> io::Result<File> {
         self.open(File::options().append(true))

@@ -186,6 +186,7 @@ fn measured_metrics(scenario: &Scenario) -> Vec<String> {
         .chain(expected)
         .chain(prediction)
         .chain(listed_metrics)
+        .chain([crate::metrics::MESSAGES_PER_REQUEST.to_owned()])
         .chain(scenario.sweep.extra_columns.iter().map(|(expr, _)| expr.metric.clone()))
         .collect()
 }

@@ -5,7 +5,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use super::columns::BLOCKED;
-use engine::sim::{Counters, StopReason};
+use engine::sim::StopReason;
 use serde::de::{Deserializer, MapAccess, Visitor};
 use serde_json::value::RawValue;
 
@@ -13,7 +13,7 @@ use super::columns::{Column, LINK_OVERHEAD, UNFINISHED, doubtful_columns, expres
 use super::packed_strings::PackedStrings;
 use super::plan::PlannedRun;
 use crate::format::{AssertionClass, MetricUnit, Scenario};
-use crate::metrics::{GAUGE_STATISTICS, MetricValue, gauge_statistic, statistics};
+use crate::metrics::{GAUGE_STATISTICS, MetricValue, Metrics, gauge_statistic, statistics};
 use crate::run::{AssertionResult, AssertionStatus, Run, Verdict};
 use crate::storage::json;
 
@@ -146,7 +146,7 @@ impl RunRow {
         for (name, metric_value) in metric_values {
             row.push_metric(name, metric_value);
         }
-        let overhead = link_overhead(&run.metrics.counters);
+        let overhead = link_overhead(&run.metrics);
         row.push_json(LINK_OVERHEAD, overhead.map_or("null".to_owned(), format_number));
         for (name, times) in run.metrics.histograms() {
             for (statistic, value) in statistics(times) {
@@ -351,10 +351,13 @@ impl RunRow {
 }
 
 /// Returns the value of [`LINK_OVERHEAD`], or `None` if there was no request.
-fn link_overhead(counters: &Counters) -> Option<f64> {
+fn link_overhead(Metrics { counters, background, .. }: &Metrics) -> Option<f64> {
+    let background = (*background)?;
+    let (messages, sends) =
+        (counters.messages + background.sends, counters.sends + background.messages);
     let per_request = |count| MetricValue::ratio(count, counters.requests).map(MetricValue::to_f64);
-    let magnitude = per_request(counters.messages.abs_diff(counters.sends))?;
-    Some(if counters.messages < counters.sends { -magnitude } else { magnitude })
+    let magnitude = per_request(messages.abs_diff(sends))?;
+    Some(if messages < sends { -magnitude } else { magnitude })
 }
 
 /// Returns whether `text` has a character that JSON escapes. The loop has no early exit, so that it is vectorized.

@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use kernel::random::detmath;
 use kernel::time::SimDuration;
 
 use super::rate::{RATE_UNITS, Rate};
@@ -91,7 +92,7 @@ impl fmt::Display for Amount {
 /// A number and its dimension, if it has a unit.
 pub(crate) type Quantity = (f64, Option<Dimension>);
 
-/// Applies an arithmetic operator (`+ - * / %`) to two quantities. Returns `None` if the dimensions are incompatible,
+/// Applies an arithmetic operator (`+ - * / % ^`) to two quantities. Returns `None` if the dimensions are incompatible,
 /// as in `5ms + 3`.
 pub(crate) fn apply_operator(operator: &str, left: Quantity, right: Quantity) -> Option<Quantity> {
     use Dimension::{Rate, Size, Time};
@@ -100,6 +101,7 @@ pub(crate) fn apply_operator(operator: &str, left: Quantity, right: Quantity) ->
         ("+", ..) if left_dimension == right_dimension => (a + b, left_dimension),
         ("-", ..) if left_dimension == right_dimension => (a - b, left_dimension),
         ("%", ..) if left_dimension == right_dimension => (a % b, left_dimension),
+        ("^", None, None) => (power(a, b), None),
         ("*", _, None) => (a * b, left_dimension),
         ("*", None, _) => (a * b, right_dimension),
         ("/", _, None) => (a / b, left_dimension),
@@ -111,6 +113,18 @@ pub(crate) fn apply_operator(operator: &str, left: Quantity, right: Quantity) ->
         ("/", Some(Size), Some(Time)) => (a * BITS_PER_BYTE / b * NANOS_PER_SECOND, Some(Rate)),
         _ => return None,
     })
+}
+
+/// Raises `base` to a power. An integer exponent uses only multiplications, so that `n^2` equals `n*n`.
+fn power(base: f64, exponent: f64) -> f64 {
+    match (0..=1_024_u16).find(|it| f64::from(*it) == exponent.abs()) {
+        Some(count) => {
+            let product = (0..count).fold(1.0, |product, _| product * base);
+            if exponent < 0.0 { 1.0 / product } else { product }
+        }
+        None if exponent == 0.5 => base.sqrt(),
+        None => detmath::exp(exponent * detmath::ln(base)),
+    }
 }
 
 /// Returns the type of a quantity with an article, such as `a number` or `a size`, for use in diagnostics.

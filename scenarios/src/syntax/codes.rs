@@ -55,8 +55,8 @@ codes! {
         "network: (loss: 0.1),",
     S003:
         "syntax error",
-        "The file is not valid RON: a bracket or quote is missing, or a token is unexpected. Parsing stops at the \
-            first syntax error, so other errors are reported only after you fix it.",
+        "The file is not valid RON: a bracket or quote is missing, or a token is unexpected. If the error has no \
+            suggested fix, it can hide later errors.",
         "network: (loss: 0.1],",
         "network: (loss: 0.1),",
     S004:
@@ -108,7 +108,7 @@ codes! {
 "topology: Ring, routing: Flooding,",
     S110:
         "duration without a unit",
-        "Durations are quoted strings with a unit (ns, us, ms, s, min, h). A bare number is an error, because \
+        "Durations have a unit (ns, us, ms, s, min, h). A bare number is an error, because \
             seconds, milliseconds and nanoseconds are easily confused.",
         "faults: [Crash(node: 0, at: 5)],",
         "faults: [Crash(node: 0, at: \"5ms\")],",
@@ -127,7 +127,7 @@ codes! {
         "params: { \"f\": 1, \"k\": \"2 * f\" },",
     S113:
         "size or rate without a unit",
-        "Sizes are quoted strings with one of the units B, KiB, MiB, GiB, TiB. Rates are quoted strings with one \
+        "Sizes have one of the units B, KiB, MiB, GiB, TiB. Rates have one \
             of the units bit/s, kbit/s, Mbit/s, Gbit/s, B/s, kB/s, MB/s, GB/s, KiB/s, MiB/s, GiB/s.",
         "stop: (memory: 2),",
         "stop: (memory: \"2GiB\"),",

@@ -216,7 +216,9 @@ impl<'s> Context<'s> {
                 let title = format!("unknown parameter or function `{}`", sanitize_input(&name));
                 let mut diagnostic =
                     Diagnostic::error(Code::S112, span, title).label("not defined");
-                if let Some(suggestion) = closest_match(&name, params.names().chain(FUNCTIONS)) {
+                if let Some(suggestion) =
+                    closest_match(&name, params.names().chain(FUNCTIONS).chain(["n"]))
+                {
                     let edits = if span == raw.span {
                         Vec::new()
                     } else {

@@ -154,6 +154,10 @@ impl<'p> Parser<'p> {
     }
 
     fn parse_expression(&mut self) -> EvalResult {
+        self.nested(Self::parse_or)
+    }
+
+    fn nested(&mut self, parse: fn(&mut Self) -> EvalResult) -> EvalResult {
         self.depth += 1;
         if self.depth > DEPTH_MAX {
             return Err(ExprError::Invalid(
@@ -161,7 +165,7 @@ impl<'p> Parser<'p> {
                 format!("nested more than {DEPTH_MAX} levels deep"),
             ));
         }
-        let value = self.parse_or();
+        let value = parse(self);
         self.depth -= 1;
         value
     }
@@ -274,7 +278,7 @@ impl<'p> Parser<'p> {
         while let Some((_, range)) = self.accept(&["-"]) {
             (negative, minus) = (!negative, Some(range));
         }
-        let value = self.parse_atom()?;
+        let value = self.parse_power()?;
         match minus {
             Some(range) => {
                 let (number, unit) = self.expect_quantity(&value, &range)?;
@@ -282,6 +286,14 @@ impl<'p> Parser<'p> {
             }
             None => Ok(value),
         }
+    }
+
+    /// Parses `a ^ b`, which binds more tightly than a sign and associates to the right.
+    fn parse_power(&mut self) -> EvalResult {
+        let base = self.parse_atom()?;
+        let Some((operator, range)) = self.accept(&["^"]) else { return Ok(base) };
+        let exponent = self.nested(Self::parse_unary)?;
+        self.apply_arithmetic(operator, &base, &exponent, range)
     }
 
     fn parse_atom(&mut self) -> EvalResult {
@@ -409,7 +421,9 @@ impl<'p> Parser<'p> {
                 describe_type(a),
                 describe_type(b)
             )),
-            Some((number, _)) if !number.is_finite() => error("the result is too large"),
+            Some((number, _)) if !number.is_finite() => {
+                error("the result is too large or undefined")
+            }
             Some(result) => Ok(quantity_to_value(result)),
         }
     }
@@ -476,6 +490,10 @@ mod tests {
             ("round(2.5) + abs(-1) + sqrt(16)", 8.0),
             ("1e3 + 10_000 + .5", 11_000.5),
             ("log2(8)", 3.0),
+            ("-2^2 + 2^3^2 + 2·3² − 1", 525.0),
+            ("4^-1 + 0^0", 1.25),
+            ("90% * 10 + 7%4 + 7% 4", 15.0),
+            ("12.3%", 0.123),
         ] {
             assert_eq!(value(text), Ok(Value::Number(expected)), "{text}");
         }

@@ -29,20 +29,15 @@ pub struct Fields<'r> {
     pub(crate) span: SourceSpan,
     /// The span at which missing fields are reported.
     pub(crate) opening_span: SourceSpan,
-    pub(crate) shape: StructBody<'r>,
+    /// The arguments. A positional one has an empty key, until the declaration of a field claims it.
+    pub(crate) entries: Vec<Entry<'r>>,
     pub(crate) overrides: Vec<RelativeOverride<'r>>,
-    pub(crate) positional: bool,
-    /// Whether a single positional argument sets the next field that is declared.
-    allows_shorthand: bool,
+    /// Whether the resolved scenario omits the names of the arguments.
+    omits_names: bool,
     /// Whether the value was already reported as not being a struct. Suppresses missing-field errors.
     pub(crate) suppress_errors: bool,
     pub(crate) declared_fields: Vec<&'static str>,
     pub(crate) resolved: Vec<(&'static str, RonValue)>,
-}
-
-pub(crate) enum StructBody<'r> {
-    Named(Vec<Entry<'r>>),
-    Positional(Vec<RawRon<'r>>),
 }
 
 /// The behavior of a field when it is omitted.
@@ -128,16 +123,9 @@ impl<'r> Fields<'r> {
         self.cx.is_describing()
     }
 
-    /// Declares that the arguments are positional, as in `Send(1, "hello")`. They are matched in declaration
-    /// order.
-    pub fn positional(&mut self) {
-        self.positional = true;
-    }
-
-    /// Declares that the arguments are either named or a single value for the first field, so that `Pool(10)` is
-    /// `Pool(size: 10)`. Call this before the first field.
-    pub fn shorthand(&mut self) {
-        self.allows_shorthand = true;
+    /// Declares that the arguments are printed without their names, as in `Send(1, "hello")`. Input can use either form.
+    pub fn omit_names(&mut self) {
+        self.omits_names = true;
     }
 
     /// Reports a diagnostic from the caller's own validation.
@@ -156,10 +144,9 @@ impl<'r> Fields<'r> {
             display_name: String::new(),
             span: opening_span,
             opening_span,
-            shape: StructBody::Named(Vec::new()),
+            entries: Vec::new(),
             overrides: Vec::new(),
-            positional: false,
-            allows_shorthand: false,
+            omits_names: false,
             suppress_errors: false,
             declared_fields: Vec::new(),
             resolved: Vec::new(),
@@ -224,37 +211,21 @@ impl<'r> Fields<'r> {
                 },
                 doc,
                 options: notation.options,
-                positional: self.positional,
+                omits_name: self.omits_names,
                 vocabulary: notation.vocabulary,
             });
             return Node::default();
         }
-        if std::mem::take(&mut self.allows_shorthand)
-            && let StructBody::Positional(items) = &self.shape
-            && let [value] = items[..]
+        // The fields of an anonymous struct and of the scenario itself have no documented order.
+        if !self.name.is_empty()
+            && self.display_name.is_empty()
+            && let Some(argument) = self.entries.iter_mut().find(|it| it.key.is_empty())
         {
-            self.shape = StructBody::Named(vec![Entry {
-                key: name.to_owned(),
-                key_span: value.span,
-                is_key_valid: true,
-                value,
-            }]);
+            name.clone_into(&mut argument.key);
         }
-        let mut node = Node::default();
-        match &self.shape {
-            StructBody::Named(entries) if !self.positional => {
-                node.raw = entries.iter().find(|entry| entry.key == name).map(|entry| entry.value);
-            }
-            StructBody::Positional(items) if self.positional => {
-                node.raw = items.get(index).copied()
-            }
-            _ if self.has_wrong_argument_style() => self.suppress_errors = true,
-            _ => {}
-        }
+        let mut node = Node { raw: self.entry(name).map(|it| it.value), overrides: Vec::new() };
         for field_override in &self.overrides {
-            if field_override.starts_with(name)
-                || (self.positional && field_override.index() == Some(index))
-            {
+            if field_override.starts_with(name) || field_override.index() == Some(index) {
                 node.apply(field_override.strip_first_segment());
             }
         }
@@ -286,14 +257,6 @@ impl<'r> Fields<'r> {
             );
         }
         node
-    }
-
-    /// Returns whether the input has named fields where positional ones are expected, or vice versa.
-    fn has_wrong_argument_style(&self) -> bool {
-        match &self.shape {
-            StructBody::Named(entries) => self.positional && !entries.is_empty(),
-            StructBody::Positional(items) => !self.positional && !items.is_empty(),
-        }
     }
 
     /// Returns the items of the list field `name`, which must already be parsed. Each item is formatted on one line
@@ -348,7 +311,13 @@ impl<'r> Fields<'r> {
         if !self.cx.is_describing() {
             self.report_unused_input();
         }
-        if self.positional || (self.resolved.is_empty() && !self.name.is_empty()) {
+        // After an omitted argument, the others need their names.
+        let has_gap = self
+            .resolved
+            .iter()
+            .zip(&self.declared_fields)
+            .any(|((name, _), declared)| name != declared);
+        if self.omits_names && !has_gap || self.resolved.is_empty() && !self.name.is_empty() {
             return RonValue::Tuple(
                 self.name,
                 self.resolved.into_iter().map(|(_, ron)| ron).collect(),
@@ -419,9 +388,11 @@ impl<'r> Fields<'r> {
             return Some(Fields { overrides: node.overrides, ..base });
         };
         let shorthand = vocabulary.map_or("", |vocabulary| vocabulary.string_shorthand);
-        let (name, shape) = match raw.parse_shallow() {
-            ShallowValue::Struct(name, entries) => (name, StructBody::Named(entries)),
-            ShallowValue::Tuple(name, items) => (name, StructBody::Positional(items)),
+        let (name, entries) = match raw.parse_shallow() {
+            ShallowValue::Struct(name, entries) => (name, entries),
+            ShallowValue::Tuple(name, items) => {
+                (name, items.into_iter().map(Entry::positional).collect())
+            }
             ShallowValue::Map(_) if names.contains(&"") && raw.origin == Origin::Source => {
                 let shift = |range: std::ops::Range<usize>| raw.subspan(range.start, range.end);
                 self.cx.report(parse_errors::diagnose_curly_braces(raw.text, 0, &shift));
@@ -432,7 +403,7 @@ impl<'r> Fields<'r> {
                 return None;
             }
             ShallowValue::Text(_) if names.contains(&shorthand) && !shorthand.is_empty() => {
-                (shorthand, StructBody::Positional(vec![raw]))
+                (shorthand, vec![Entry::positional(raw)])
             }
             other => {
                 let path = self.child_path(field);
@@ -462,17 +433,14 @@ impl<'r> Fields<'r> {
             name: name.to_owned(),
             span: raw.span,
             opening_span,
-            shape,
+            entries,
             overrides: node.overrides,
             ..base
         })
     }
 
     fn entry(&self, name: &str) -> Option<&Entry<'r>> {
-        match &self.shape {
-            StructBody::Named(entries) => entries.iter().find(|entry| entry.key == name),
-            StructBody::Positional(_) => None,
-        }
+        self.entries.iter().find(|entry| entry.key == name)
     }
 }
 

@@ -2,10 +2,11 @@
 
 use std::ops::Range;
 
+use kernel::time::SimDuration;
+
 use super::diagnostic::{Code, Diagnostic};
 use super::source_span::SourceSpan;
 use super::tokens::{Token, Tokens};
-use super::units::{BYTE_UNITS, TIME_UNITS};
 
 /// Returns a diagnostic if the token at which parsing stopped looks like another language's syntax. `before` is the
 /// preceding token.
@@ -72,48 +73,28 @@ pub(crate) fn diagnose_foreign_syntax(
                 .help("separate fields and values with commas", edit(range.clone(), ",".to_owned()))
         });
     }
-    if let Some(diagnostic) = diagnose_unquoted_expression(text, word, before, to_span) {
-        return Some(diagnostic);
+    if token_text.starts_with("..")
+        || before.is_some_and(|(_, it)| text[it.clone()].ends_with("..="))
+    {
+        let help = "quote the whole range, as in `\"n/2..=n-1\"`";
+        return Some(
+            error(Code::S003, word, "invalid range")
+                .label("an end is an expression")
+                .help(help, Vec::new()),
+        );
     }
-    let digits = token_text
-        .find(|c: char| !(c.is_ascii_digit() || c == '.' || c == '_'))
-        .filter(|end| *end > 0)?;
-    let unit = &token_text[digits..];
-    let quoted = || edit(word.clone(), format!("\"{token_text}\""));
-    if TIME_UNITS.contains(&unit) {
-        let diagnostic =
-            error(Code::S110, word, "durations must be quoted").label("missing quotes");
-        return Some(diagnostic.help("add quotes", quoted()));
+    if let Some((Token::Word, number)) = before
+        && !begins_field
+        && text[number.clone()].parse::<f64>().is_ok()
+        && format!("1{token_text}").parse::<SimDuration>().is_ok()
+        && first.is_alphabetic()
+    {
+        let diagnostic = error(Code::S003, word, "a space separates this unit from its number");
+        return Some(
+            diagnostic.help("remove the space", edit(number.end..word.start, String::new())),
+        );
     }
-    if BYTE_UNITS.iter().any(|(unit_name, _)| *unit_name == unit) {
-        let diagnostic = error(Code::S113, word, "sizes must be quoted").label("missing quotes");
-        return Some(diagnostic.help("add quotes", quoted()));
-    }
-    if unit == "%" {
-        let diagnostic = error(Code::S003, word, "percentages are not supported")
-            .label("expected a fraction from 0 to 1");
-        let fraction = percentage_to_fraction(token_text)?;
-        return Some(diagnostic.help("write it like this", edit(word.clone(), fraction)));
-    }
-    None
-}
-
-/// Converts a percentage to a fraction: `12.5%` becomes `0.125`. Returns `None` if the input is not a percentage or
-/// exceeds 100%.
-pub(super) fn percentage_to_fraction(percentage: &str) -> Option<String> {
-    let percent = percentage.trim().strip_suffix('%')?.trim_end();
-    let (integer_part, rest) = percent.split_once('.').unwrap_or((percent, ""));
-    let digits = format!("{integer_part:0>3}{rest}");
-    let is_number = !percent.is_empty() && digits.bytes().all(|digit| digit.is_ascii_digit());
-    percent.parse::<f64>().ok().filter(|value| is_number && *value <= 100.0)?;
-    let (before, decimals) = digits.split_at(integer_part.len().max(3) - 2);
-    let fraction = format!("{}.{decimals}", before.trim_start_matches('0'));
-    let fraction = fraction.trim_end_matches('0').trim_end_matches('.');
-    Some(match fraction.strip_prefix('.') {
-        Some(decimals) => format!("0.{decimals}"),
-        None if fraction.is_empty() => "0".to_owned(),
-        None => fraction.to_owned(),
-    })
+    diagnose_unquoted_expression(text, word, before, to_span)
 }
 
 /// Detects an unquoted expression, such as `n - 1` or `2*n`.
@@ -123,7 +104,7 @@ fn diagnose_unquoted_expression(
     before: Option<&(Token, Range<usize>)>,
     to_span: &dyn Fn(Range<usize>) -> SourceSpan,
 ) -> Option<Diagnostic> {
-    const OPERATORS: [char; 4] = ['+', '-', '*', '/'];
+    const OPERATORS: [char; 5] = ['+', '-', '*', '/', '^'];
     let token_text = &text[word.clone()];
     let start = match before {
         Some((Token::Word, value))
@@ -131,7 +112,7 @@ fn diagnose_unquoted_expression(
         {
             value.start
         }
-        _ if token_text.starts_with(|c: char| c.is_ascii_digit())
+        _ if token_text.starts_with(|c: char| c.is_ascii_alphanumeric())
             && token_text.contains(OPERATORS) =>
         {
             word.start
@@ -208,20 +189,3 @@ pub(crate) const FIELD_EXAMPLES: [(&str, &str); 10] = [
         r#"variants: {"lossy": (set: {"network.loss": 0.1}), "large": (params: {"n": 50})}"#,
     ),
 ];
-
-#[cfg(test)]
-mod tests {
-    use super::percentage_to_fraction;
-
-    #[test]
-    fn percentages_convert_to_fractions() {
-        let cases =
-            [("10%", "0.1"), ("12.5 %", "0.125"), ("1%", "0.01"), ("100%", "1"), ("0%", "0")];
-        for (percentage, fraction) in cases {
-            assert_eq!(percentage_to_fraction(percentage).as_deref(), Some(fraction));
-        }
-        for other in ["%", "n %", "150%", "5 % 3", "1e1%", ".%"] {
-            assert_eq!(percentage_to_fraction(other), None, "{other}");
-        }
-    }
-}

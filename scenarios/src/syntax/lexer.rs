@@ -22,8 +22,16 @@ pub(crate) enum ExprError {
 }
 
 /// Operators and punctuation, longest first.
-const SYMBOLS: [&str; 14] =
-    ["<=", ">=", "==", "!=", "<", ">", "+", "-", "*", "/", "%", "(", ")", ","];
+const SYMBOLS: [&str; 15] =
+    ["<=", ">=", "==", "!=", "<", ">", "+", "-", "*", "/", "%", "^", "(", ")", ","];
+
+/// The symbols of the formulas that charts and tables print.
+const TYPESET: [(char, &[Token<'_>]); 4] = [
+    ('·', &[Token::Symbol("*")]),
+    ('−', &[Token::Symbol("-")]),
+    ('²', &[Token::Symbol("^"), Token::Number(2.0)]),
+    ('³', &[Token::Symbol("^"), Token::Number(3.0)]),
+];
 
 /// A token of an expression or assertion.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -60,6 +68,10 @@ pub(crate) fn tokenize(text: &str) -> Result<Vec<(Token<'_>, Range<usize>)>, Exp
                     (Token::Quantity(&rest[..word]), word)
                 }
             }
+        } else if let Some(&(_, tokens)) = TYPESET.iter().find(|it| it.0 == first) {
+            result.extend(tokens.iter().map(|it| (*it, offset..offset + first.len_utf8())));
+            offset += first.len_utf8();
+            continue;
         } else if first.is_alphabetic() || first == '_' {
             let length = name_length(rest);
             (Token::Name(&rest[..length]), length)
@@ -70,7 +82,7 @@ pub(crate) fn tokenize(text: &str) -> Result<Vec<(Token<'_>, Range<usize>)>, Exp
                 '&' => " (write `and`)",
                 '|' => " (write `or`)",
                 '!' => " (write `not`)",
-                '^' => " (write a power as a product, such as `n*n`)",
+
                 '=' => " (write `==`)",
                 _ => "",
             };
@@ -86,12 +98,27 @@ pub(crate) fn tokenize(text: &str) -> Result<Vec<(Token<'_>, Range<usize>)>, Exp
             let end = length + suffix_length;
             result.push((Token::Quantity(&rest[..end]), offset..offset + end));
             offset += end;
+        } else if let Some(fraction) = percentage(&rest[..length], &rest[length..])
+            .filter(|_| matches!(token, Token::Number(_)))
+        {
+            result.push((Token::Number(fraction), offset..offset + length + 1));
+            offset += length + 1;
         } else {
             result.push((token, offset..offset + length));
             offset += length;
         }
     }
     Ok(result)
+}
+
+/// Returns the fraction that `number` stands for if `rest` starts with a percent sign. Before an operand, that sign is the remainder.
+fn percentage(number: &str, rest: &str) -> Option<f64> {
+    let next = rest.strip_prefix('%')?.trim_start();
+    let is_operand =
+        next.starts_with(|it: char| it.is_alphanumeric() || matches!(it, '(' | '.' | '_'));
+    let is_keyword = matches!(&next[..name_length(next)], "and" | "or" | "where");
+    // A division could differ from the decimal fraction in its last digit.
+    format!("{}e-2", number.replace('_', "")).parse().ok().filter(|_| !is_operand || is_keyword)
 }
 
 /// Replaces the label in `p99(call_latency(api->db))` and its parentheses with underscores, so that the metric is one
@@ -110,7 +137,8 @@ pub(crate) fn mask_label(text: &str, is_metric: impl Fn(&str) -> bool) -> String
 }
 
 fn name_length(rest: &str) -> usize {
-    rest.find(|c: char| !(c.is_alphanumeric() || c == '_' || c == 'µ')).unwrap_or(rest.len())
+    rest.find(|c: char| !(c.is_alphabetic() || c.is_ascii_digit() || c == '_'))
+        .unwrap_or(rest.len())
 }
 
 /// Returns the length of a unit: an identifier, followed by `/s` for a rate.

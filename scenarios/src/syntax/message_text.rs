@@ -43,8 +43,12 @@ pub fn closest_match<'a>(
         let distance = strsim::damerau_levenshtein(&lower, &other);
         // Allow one edit in a two-letter name, but none in a one-letter name. Without this rule, `n` would be
         // suggested for `k`.
-        let is_close = distance <= 2.min(name.chars().count() / 2)
-            || strsim::jaro_winkler(&lower, &other) >= 0.85;
+        let is_typo = distance <= if lower.len() < 8 { 1.min(lower.len() / 2) } else { 2 };
+        // A long common start indicates another form of the same word. A similarity in the middle, as between `reorder` and `recorded`, does not.
+        let common = lower.chars().zip(other.chars()).take_while(|(a, b)| a == b).count();
+        let is_close = is_typo
+            || common >= 4 && 2 * common >= lower.len().max(other.len())
+            || common >= 3 && distance <= 2 && lower.len() < 7;
         if is_close && best.is_none_or(|(best_distance, _)| distance < best_distance) {
             best = Some((distance, candidate));
         }
@@ -61,6 +65,32 @@ pub(crate) fn join_names<S: AsRef<str>>(names: impl IntoIterator<Item = S>) -> S
         text.push_str(&format!(", and {omitted} more"));
     }
     text
+}
+
+/// Like `join_names`, but a truncated list starts with the names that share the most words with `unknown`.
+pub(crate) fn join_relevant_names<'a>(
+    unknown: &str,
+    names: impl IntoIterator<Item = &'a str>,
+) -> String {
+    let mut names: Vec<&str> = names.into_iter().collect();
+    if names.len() > JOINED_NAMES_MAX && unknown.len() <= 64 {
+        let starts = unknown.match_indices(char::is_uppercase).map(|(start, _)| start);
+        let words: Vec<&str> = starts
+            .clone()
+            .zip(starts.skip(1).chain([unknown.len()]))
+            .map(|(start, end)| &unknown[start..end])
+            .collect();
+        // A rare word is more informative than a common one.
+        let weights: Vec<usize> = words
+            .iter()
+            .map(|word| names.iter().filter(|name| !name.contains(word)).count())
+            .collect();
+        names.sort_by_cached_key(|name| {
+            let shared = words.iter().zip(&weights).filter(|(word, _)| name.contains(*word));
+            std::cmp::Reverse(shared.map(|(_, weight)| weight).sum::<usize>())
+        });
+    }
+    join_names(names)
 }
 
 /// Like `join_names`, but returns `none` for an empty list.

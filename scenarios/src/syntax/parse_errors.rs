@@ -6,8 +6,8 @@ use ron::error::{Error, Position, SpannedError};
 use serde::de::IgnoredAny;
 
 use super::diagnostic::{Code, Diagnostic};
+use super::extensions::to_plain_ron;
 use super::hints;
-use super::mixed_fields::diagnose_mixed_fields;
 use super::source_span::{SourceId, SourceSpan};
 use super::tokens::{BracketError, Token, Tokens, check_brackets, closing_bracket};
 
@@ -34,19 +34,31 @@ pub(crate) fn check(source: SourceId, text: &str, start: usize) -> Result<(), Bo
             .label("exceeds the limit")
             .into());
     }
-    match ron::from_str::<IgnoredAny>(text) {
+    // Unbalanced brackets or quotes would make the items of a bracket meaningless.
+    let plain = match to_plain_ron(text, &to_span) {
+        Err(diagnostic) if bracket_check.is_ok() => return Err(diagnostic),
+        plain => plain.unwrap_or_else(|_| text.to_owned()),
+    };
+    match ron::from_str::<IgnoredAny>(&plain) {
         Ok(_) => Ok(()),
-        Err(error) => Err(diagnose_syntax_error(text, &error, bracket_check, &to_span).into()),
+        Err(error) => Err(diagnose_syntax_error(
+            text,
+            byte_offset(&plain, &error.span.end),
+            &error,
+            bracket_check,
+            &to_span,
+        )
+        .into()),
     }
 }
 
 fn diagnose_syntax_error(
     text: &str,
+    at: usize,
     error: &SpannedError,
     bracket_check: Result<(), BracketError>,
     to_span: &dyn Fn(Range<usize>) -> SourceSpan,
 ) -> Diagnostic {
-    let at = byte_offset(text, &error.span.end);
     let syntax_error = |range, title: &str| Diagnostic::error(Code::S003, to_span(range), title);
     let next = Tokens::new(text).find(|(_, range)| range.end > at);
     let previous = Tokens::new(text).take_while(|(_, range)| range.end <= at).last();
@@ -60,11 +72,6 @@ fn diagnose_syntax_error(
     // In `Name { a: 1 }`, the `ron` crate accepts the name and fails at the brace.
     if let (Some((Token::Open(b'{'), brace)), Some((Token::Word, _))) = (&next, &previous) {
         return diagnose_curly_braces(text, brace.start, to_span);
-    }
-    if bracket_check.is_ok()
-        && let Some(diagnostic) = diagnose_mixed_fields(text, at, to_span)
-    {
-        return diagnostic;
     }
     if bracket_check.is_err()
         && let Some(text) = find_unterminated_string(text)

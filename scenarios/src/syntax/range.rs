@@ -2,7 +2,6 @@
 
 use super::context::{Context, parse_u64};
 use super::diagnostic::{Code, Diagnostic};
-use super::message_text::sanitize_input;
 use super::source_span::SourceSpan;
 
 /// Checks the notation of a range, or of the ranges in a comma-separated list. Other text is accepted.
@@ -10,27 +9,50 @@ use super::source_span::SourceSpan;
 /// # Errors
 /// Returns the correct notation for the first range that is written as `1..3` or `1-3`.
 pub fn check_range_notation(text: &str) -> Result<(), String> {
-    for item in text.split(',').map(|it| it.trim_matches([' ', '[', ']', '"'])) {
-        let ends = match item.split_once("..") {
-            Some((_, last)) if last.is_empty() || last.starts_with('=') => None,
-            None => parse_range(item).and(item.split_once('-')),
-            ends => ends,
-        };
-        if let Some((first, last)) = ends {
-            let [first, last] = [first, last].map(|it| sanitize_input(it.trim()));
-            return Err(format!("write `{first}..={last}`, which includes {last}"));
+    find_other_notation(text).map_or(Ok(()), |(_, advice, _)| Err(advice))
+}
+
+/// Returns the first range in another notation, the advice, and the range with the same members if there is one.
+fn find_other_notation(text: &str) -> Option<(&str, String, Option<String>)> {
+    let mut items = text.split(',').map(|it| it.trim_matches([' ', '[', ']', '"']));
+    items.find_map(|item| match (item.split_once(".."), parse_range(item)) {
+        (Some((_, last)), _) if last.is_empty() || last.starts_with('=') => None,
+        // As in Rust, `..` excludes its end.
+        (Some(_), Some((first, end))) if first < end => {
+            let fix = format!("{first}..={}", end - 1);
+            Some((
+                item,
+                format!("write `{fix}`, which excludes {end}, or `{first}..={end}` to include it"),
+                Some(fix),
+            ))
         }
-    }
-    Ok(())
+        (Some(_), _) => {
+            Some((item, "write `FIRST..=LAST`, which includes both ends".to_owned(), None))
+        }
+        (None, ends) => ends.map(|(first, last)| {
+            (item, format!("write `{first}..={last}`"), Some(format!("{first}..={last}")))
+        }),
+    })
 }
 
 impl Context<'_> {
     /// Reports an error and returns `None` unless [`check_range_notation`] accepts `text`.
     pub(crate) fn check_range_notation(&self, span: SourceSpan, text: &str) -> Option<()> {
-        let report = |label| {
-            self.report(Diagnostic::error(Code::S105, span, "a range must use `..=`").label(label))
-        };
-        check_range_notation(text).map_err(report).ok()
+        let Some((item, advice, fix)) = find_other_notation(text) else { return Some(()) };
+        let start = self
+            .sources
+            .text(span.source)
+            .get(span.range())
+            .and_then(|it| it.find(item))
+            .map(|it| span.start + it);
+        let edits =
+            Vec::from_iter(start.zip(fix).map(|(start, fix)| (start..start + item.len(), fix)));
+        self.report(
+            Diagnostic::error(Code::S105, span, "a range must use `..=`")
+                .label("ambiguous end")
+                .help(advice, edits),
+        );
+        None
     }
 }
 
@@ -83,8 +105,8 @@ mod tests {
 
     #[test]
     fn only_the_inclusive_notation_is_valid() {
-        for text in ["1..3", "1-3", "[0, 1 .. 3]", "\"1..3\""] {
-            let error = "write `1..=3`, which includes 3".to_owned();
+        for text in ["1..3", "[0, 1 .. 3]", "\"1..3\""] {
+            let error = "write `1..=2`, which excludes 3, or `1..=3` to include it".to_owned();
             assert_eq!(check_range_notation(text), Err(error), "{text}");
         }
         for text in ["1..=3", "[0, 1..=3]", "5-3", "n-1", "1e-5", "1.."] {

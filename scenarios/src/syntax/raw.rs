@@ -5,6 +5,7 @@
 
 use std::ops::Range;
 
+use super::extensions::is_quantity;
 use super::source_span::SourceSpan;
 use super::tokens::{Token, Tokens};
 
@@ -40,7 +41,7 @@ pub(crate) enum ShallowValue<'s> {
     Bool(bool),
     /// A string, unquoted and unescaped.
     Text(String),
-    /// `Name(a: 1)`, or `(a: 1)` with an empty name.
+    /// `Name(a: 1)`, or `(a: 1)` with an empty name. Positional arguments before the named ones have an empty key.
     Struct(&'s str, Vec<Entry<'s>>),
     /// `Name(1, 2)`, `Name`, `(1, 2)`, `()`.
     Tuple(&'s str, Vec<RawRon<'s>>),
@@ -64,7 +65,12 @@ pub(crate) struct Entry<'s> {
     pub(crate) value: RawRon<'s>,
 }
 
-impl Entry<'_> {
+impl<'s> Entry<'s> {
+    /// Creates the entry of an argument without a name.
+    pub(crate) fn positional(value: RawRon<'s>) -> Entry<'s> {
+        Entry { key: String::new(), key_span: value.span, is_key_valid: true, value }
+    }
+
     /// Returns the span from the key to the end of the value.
     pub(crate) fn span(&self) -> SourceSpan {
         match self.value.origin {
@@ -120,7 +126,7 @@ impl<'s> RawRon<'s> {
     /// Returns the span of bytes `start..end` of this string's unquoted content.
     pub(crate) fn content_subspan(self, content: &str, start: usize, end: usize) -> SourceSpan {
         let quote = match self.origin {
-            Origin::Unquoted => Some(0),
+            _ if self.text == content => Some(0),
             // Skip the opening quote. If the string contains escapes, the offsets do not match the source, so the code
             // below returns the span of the whole string.
             _ => self.text.find('"').map(|quote| quote + 1),
@@ -156,6 +162,9 @@ impl<'s> RawRon<'s> {
                 Ok(text) if !self.text.starts_with(['\'', 'b']) => ShallowValue::Text(text),
                 _ => ShallowValue::Other,
             },
+            (Some((Token::Word, _)), _) if is_quantity(self.text) => {
+                ShallowValue::Text(self.text.to_owned())
+            }
             (Some((Token::Word, _)), Some(b'0'..=b'9' | b'+' | b'-' | b'.')) => {
                 if self.text.contains("..") { ShallowValue::Range } else { ShallowValue::Number }
             }
@@ -205,7 +214,10 @@ impl<'s> RawRon<'s> {
             Some(b']') => ShallowValue::List(items),
             Some(b'}') => ShallowValue::Map(entries),
             Some(b')') if entries.is_empty() => ShallowValue::Tuple(name, items),
-            Some(b')') => ShallowValue::Struct(name, entries),
+            Some(b')') => {
+                entries.splice(..0, items.into_iter().map(Entry::positional));
+                ShallowValue::Struct(name, entries)
+            }
             _ => ShallowValue::Other,
         }
     }

@@ -12,7 +12,6 @@ use super::diagnostic::{Code, Diagnostic};
 use super::expr::{self, Value, format_number};
 use super::fields::{FieldContext, FieldType, Fields};
 use super::forms::Leaf;
-use super::hints::percentage_to_fraction;
 use super::message_text::sanitize_input;
 use super::raw::{RawRon, ShallowValue};
 use super::resolved::RonValue;
@@ -337,20 +336,10 @@ impl<'r> FieldContext<'_, 'r> {
     fn read_numeric(self, raw: RawRon<'r>) -> Option<Numeric> {
         let found = match raw.parse_shallow() {
             ShallowValue::Number => return Some(Numeric::Literal(raw.text.replace('_', ""))),
-            ShallowValue::Text(text) => {
-                if let Some(fraction) = percentage_to_fraction(&text) {
-                    let title = "percentages are not supported";
-                    let diagnostic = Diagnostic::error(Code::S112, raw.span, title);
-                    let edits = vec![(raw.span.range(), fraction)];
-                    let diagnostic = diagnostic.label("expected a fraction from 0 to 1");
-                    self.report(diagnostic.help("write it like this", edits));
-                    return None;
-                }
-                match self.parent.cx.evaluate(raw, &text)? {
-                    Value::Number(number) => return Some(Numeric::Computed(number)),
-                    other => describe_value(&other),
-                }
-            }
+            ShallowValue::Text(text) => match self.parent.cx.evaluate(raw, &text)? {
+                Value::Number(number) => return Some(Numeric::Computed(number)),
+                other => describe_value(&other),
+            },
             ShallowValue::Tuple(word, items) if items.is_empty() && !word.is_empty() => {
                 self.report_unquoted_name(raw, word, "a number", "expressions must be quoted");
                 return None;

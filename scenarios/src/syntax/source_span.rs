@@ -76,6 +76,15 @@ impl Sources {
         id
     }
 
+    /// Returns a copy in which one source has another text.
+    pub(super) fn with_text(&self, id: SourceId, text: &str) -> Sources {
+        let mut sources = self.clone();
+        if let Some(source) = sources.texts.get_mut(id.0 as usize) {
+            text.clone_into(&mut Arc::make_mut(source).text);
+        }
+        sources
+    }
+
     /// Returns the origin of a source.
     #[must_use]
     pub fn trust(&self, id: SourceId) -> Trust {

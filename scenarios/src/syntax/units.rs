@@ -47,17 +47,16 @@ pub(crate) fn invalid_duration_diagnostic(
         ParseDurationError::MissingUnit => {
             let diagnostic = Diagnostic::error(Code::S110, span, error.to_string())
                 .label(format!("{excerpt} has no unit"));
-            let edits = vec![(span.range(), format!("\"{excerpt}ms\""))];
-            diagnostic.help(
-                format!("write the duration as a string with a unit ({units})"),
-                edits,
-            )
+            // An edit would have to guess the unit.
+            diagnostic.help(format!("add one of the units {units}"), Vec::new())
         }
-        ParseDurationError::UnknownUnit if ["..", "-", " to "].iter().any(|it| text.contains(it)) => {
- Diagnostic::error(Code::S111, span, "expected one duration, not a range")
- .note(r#"write a random delay as `Uniform(min: "1ms", max: "5ms")`, and a random time as `between: ("1ms", "5ms")`"#)
-}
-ParseDurationError::UnknownUnit => {
+        ParseDurationError::UnknownUnit
+            if ["..", "-", " to "].iter().any(|it| text.contains(it)) =>
+        {
+            Diagnostic::error(Code::S111, span, "expected one duration, not a range")
+                .note(r#"write a random delay or start as `Uniform("1ms", "5ms")`"#)
+        }
+        ParseDurationError::UnknownUnit => {
             let unit = text
                 .trim_start_matches(|c: char| c.is_ascii_digit() || matches!(c, '.' | '_' | ' '));
             let diagnostic = Diagnostic::error(Code::S111, span, error.to_string())
@@ -74,10 +73,8 @@ ParseDurationError::UnknownUnit => {
             match suggested_unit {
                 Some(suggestion) => {
                     let number = text[..text.len() - unit.len()].trim();
-                    let edits = vec![(
-                        span.range(),
-                        format!("\"{}{suggestion}\"", sanitize_input(number)),
-                    )];
+                    let edits =
+                        vec![(span.range(), format!("\"{}{suggestion}\"", sanitize_input(number)))];
                     diagnostic.help(format!("did you mean `{suggestion}`?"), edits)
                 }
                 None => diagnostic,
@@ -86,10 +83,12 @@ ParseDurationError::UnknownUnit => {
         ParseDurationError::MissingNumber if excerpt.starts_with(['-', '+']) => {
             let diagnostic =
                 Diagnostic::error(Code::S111, span, "this duration cannot have a sign");
-            let edits = vec![(span.range(), format!("\"{}\"", &excerpt[1..]))];
+            let edits = Vec::from_iter(
+                excerpt.strip_prefix('+').map(|it| (span.range(), format!("\"{it}\""))),
+            );
             diagnostic
                 .label("unexpected sign")
-                .help("remove the sign", edits)
+                .help("write a time from the start of the run, or a length", edits)
         }
         other => Diagnostic::error(Code::S111, span, other.to_string())
             .label("expected a duration such as \"250us\" or \"1.5s\""),

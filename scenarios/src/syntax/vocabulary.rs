@@ -105,8 +105,8 @@ pub struct FieldDoc {
     pub doc: &'static str,
     /// The names of the accepted options.
     pub options: Vec<String>,
-    /// Whether the field is a positional argument: `Fixed("1ms")`.
-    pub positional: bool,
+    /// Whether the argument is printed without its name: `First(2)`.
+    pub omits_name: bool,
     pub(crate) vocabulary: Option<&'static Vocabulary>,
 }
 

@@ -61,6 +61,16 @@ pub trait PortSpec: Port<Request: Send + Sync> {
         request
     }
 
+    /// The kinds of indication that are results for the application, if others only echo a request or report progress. A string in an
+    /// `outputs` assertion matches those others only if the assertion names their kind. Empty if every indication is a result.
+    const RESULT_KINDS: &'static [&'static str] = &[];
+
+    /// Returns the fields of an indication that an `outputs` assertion matches. The default is the indication itself. A map from indices to
+    /// counts stands for a vector whose other entries are zero.
+    fn output_fields(indication: &Self::Indication) -> impl serde::Serialize {
+        indication
+    }
+
     /// Returns whether an indication only feeds metrics. Explanations do not list it among a node's outputs.
     fn is_metric_sample(_indication: &Self::Indication) -> bool {
         false

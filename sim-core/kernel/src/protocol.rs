@@ -75,6 +75,9 @@ pub struct StateSummary {
     pub phase: &'static str,
     /// A value that may change often, such as `term 3` or a vector clock.
     pub detail: String,
+    /// A short list, such as the end of a log. The viewer draws the last 12 items as boxes.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub items: Vec<String>,
 }
 
 /// A protocol layer: a deterministic state machine with a single event handler.

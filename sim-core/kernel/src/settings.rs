@@ -69,14 +69,8 @@ pub trait Reader {
     /// Returns the name of the struct, such as `Constant` in `Constant(wait: "5ms")`.
     fn variant(&self) -> &str;
 
-    /// Declares that the parameters are matched by position, as in `Least(2)`.
-    fn expect_positional(&mut self);
-
-    /// Declares that a single positional argument sets the first parameter, so that `Pool(10)` is `Pool(size: 10)`.
-    fn allow_shorthand(&mut self);
-
-    /// Returns whether the arguments are written without names.
-    fn has_positional_arguments(&self) -> bool;
+    /// Declares that the parameters are printed without their names, as in `Least(2)`.
+    fn omit_names(&mut self);
 
     /// Ignores the arguments that have not been read, because an earlier problem has left their declarations unknown.
     fn skip_remaining(&mut self);

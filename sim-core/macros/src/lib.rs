@@ -46,7 +46,7 @@ pub fn payload(args: TokenStream, item: TokenStream) -> TokenStream {
 /// #[marks(retried = "a node retransmitted a request")]
 /// struct PingSettings {
 ///     /// Retransmission timeout.
-///     #[setting(name = "retry", default = "500ms", positive, vary = ["100ms", "1s"])]
+///     #[setting(name = "retry_every", default = "500ms", positive, vary = ["100ms", "1s"])]
 ///     retry_interval: SimDuration,
 ///     /// Maximum number of retries. Default: unlimited.
 ///     #[setting(range = 0..=100)]
@@ -56,7 +56,7 @@ pub fn payload(args: TokenStream, item: TokenStream) -> TokenStream {
 ///
 /// | `#[setting(..)]` on a field | Meaning |
 /// | --- | --- |
-/// | `name = "retry"` | The keyword, if it differs from the field's name. |
+/// | `name = "retry_every"` | The keyword, if it differs from the field's name. |
 /// | `default = "500ms"` | The default, written as in a scenario. For a scalar, `{ expression }` computes it. |
 /// | `range = 1..=20` | The range of a number. |
 /// | `positive` | The duration must not be zero. |
@@ -79,8 +79,8 @@ pub fn payload(args: TokenStream, item: TokenStream) -> TokenStream {
 /// | `#[settings(context = name: Type = expression)]` | A variable for expressions, which `read_with` can override. |
 ///
 /// An enum with this derive is a parameter type whose options are its variants. Named fields of a variant are
-/// parameters, and unnamed fields are flattened. A variant accepts `#[setting(name = "..", positional)]`. With
-/// `#[setting(shorthand)]`, it takes either named fields or one positional argument for its first field. If an enum has
+/// parameters, and unnamed fields are flattened. A variant accepts `#[setting(name = "..")]`, and `#[setting(omit_names)]` to be printed
+/// without the names of its arguments. Positional arguments follow the order of the fields. If an enum has
 /// `#[settings(example = "protocol: Raft(bug: ..)")]`, `stormglass explain` shows the docstring of each variant. The
 /// example may be empty.
 ///

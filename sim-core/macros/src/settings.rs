@@ -5,7 +5,7 @@ use quote::{ToTokens, quote};
 use syn::{Attribute, Data, DataEnum, DeriveInput, Error, Field, Fields, LitStr, Result};
 
 const TYPE_KEYS: &[&str] = &["validate", "context", "example"];
-const VARIANT_KEYS: &[&str] = &["name", "positional", "shorthand"];
+const VARIANT_KEYS: &[&str] = &["name", "omit_names"];
 const FIELD_KEYS: &[&str] = &[
     "name",
     "default",
@@ -96,17 +96,8 @@ fn expand_enum(name: &Ident, data: &DataEnum, options: &Options) -> Result<Token
         keywords.push(options.keyword(ident));
         descriptions.push(help_text(&variant.attrs));
         let value = read_fields(&quote!(#name::#ident), &variant.fields)?;
-        values.push(match (options.get("positional"), options.get("shorthand")) {
-            (Some(_), None) => quote!({ reader.expect_positional(); #value }),
-            (None, Some(_)) => quote!({ reader.allow_shorthand(); #value }),
-            (None, None) => value,
-            _ => {
-                return Err(Error::new_spanned(
-                    ident,
-                    "`positional` and `shorthand` cannot be used together",
-                ));
-            }
-        });
+        let omit_names = options.get("omit_names").map(|_| quote!(reader.omit_names();));
+        values.push(quote!({ #omit_names #value }));
     }
     let example = optional(options.get("example"));
     let choices = quote!(&__metadata::Choices { options: &[#((#keywords, #descriptions)),*], example: #example });

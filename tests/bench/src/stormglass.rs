@@ -7,11 +7,11 @@ use base::link::AssumedLink;
 use consensus::raft::{Raft, ReadMode, Settings};
 use consensus::replicated_log::LogRequest;
 use engine::sim::{Action, Fault, FaultDuration, Job, Repeat, Setup, Sim, Trigger};
-use gossip::{Fanout, Push};
+use gossip::{Fanout, PushGossip};
 use kernel::prelude::*;
 use kernel::random::{Delay, Sampler};
 use multicast::property::{Guarantees, checker};
-use multicast::{Basic, Eager, Multicast, MulticastPort, Originator};
+use multicast::{BestEffortMulticast, EagerMulticast, Multicast, MulticastPort, Originator};
 use serde::{Deserialize, Serialize};
 
 use crate::measure::{RunStats, Sample, measure};
@@ -37,8 +37,8 @@ pub fn run(load: Load, check_properties: bool) -> Sample {
         }
         Load::Eager { nodes } => {
             let program = |_| {
-                Eager::<u32>::new(Originator::Immediate, None)
-                    .over(Basic::<_, Reliable>::new())
+                EagerMulticast::<u32>::new(Originator::Immediate, None)
+                    .over(BestEffortMulticast::<_, Reliable>::new())
                     .over(AssumedLink::new())
             };
             let build = || Sim::new(setup(nodes, ms(1, 10)), program);
@@ -51,7 +51,7 @@ pub fn run(load: Load, check_properties: bool) -> Sample {
             })
         }
         Load::Gossip { nodes } => {
-            let program = |_| Push::<u32>::new(Fanout::Fixed(3));
+            let program = |_| PushGossip::<u32>::new(Fanout::Fixed(3));
             let build = || Sim::new(setup(nodes, ms(1, 10)), program);
             measure(build, |mut sim| {
                 if check_properties {

@@ -15,8 +15,8 @@ use kernel::prelude::*;
 use kernel::property::{CheckResult, Moment, Observation, Property, RunEnd, Violation};
 use kernel::random::Delay;
 use multicast::clocked::Request;
-use multicast::clocked::{Clocked, Indication, Timed, Timestamping};
-use multicast::{Basic, BestEffort, Deliver, Multicast};
+use multicast::clocked::{Clocked, ClockedMulticast, Indication, Timed};
+use multicast::{BestEffort, BestEffortMulticast, Deliver, Multicast};
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use replication::{
@@ -169,8 +169,8 @@ fn compare_orders<T: Timestamp>(events: &[StampedEvent<T>]) -> OrderComparison {
 
 fn compare_clock_kind(nodes: u32, kind: ClockKind) -> OrderComparison {
     let mut sim = Sim::new(setup(nodes), |_| {
-        Timestamping::<_, u32, BestEffort>::new(AnyClock::new(kind))
-            .over(IdentityLink::new().beside(Basic::<_, Reliable>::new()))
+        ClockedMulticast::<_, u32, BestEffort>::new(AnyClock::new(kind))
+            .over(IdentityLink::new().beside(BestEffortMulticast::<_, Reliable>::new()))
             .over(AssumedLink::new())
     });
     for (at, node, payload) in random_requests(nodes, 5) {

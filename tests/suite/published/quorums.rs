@@ -9,7 +9,7 @@ use kernel::prelude::*;
 use kernel::property::CheckResult;
 use kernel::random::Delay;
 use replication::property::checker as of_registers;
-use replication::{QuorumRegister, QuorumSettings, RegisterOperation, RequestTargets};
+use replication::{QuorumRegister, QuorumRegisterSettings, RegisterOperation, RequestTargets};
 
 use super::{assert_within_tolerance, seed_sets};
 
@@ -25,7 +25,7 @@ fn setup(nodes: u32, seed: u64) -> Setup {
 /// Writes a value, reads it long after the write has completed, and returns whether the read is stale. Each operation
 /// contacts only its quorum, so exactly `write` nodes store the value.
 fn is_stale(seed: u64, nodes: u32, read: u32, write: u32) -> bool {
-    let settings = QuorumSettings {
+    let settings = QuorumRegisterSettings {
         read_quorum: Some(read),
         write_quorum: Some(write),
         write_back: false,

@@ -144,6 +144,7 @@ impl Case<'_> {
                 name: info.name.to_owned(),
                 within,
                 scope: NodeScope::All,
+                outputs: None,
             }],
             metrics: Vec::new(),
             gauges: false,

@@ -42,10 +42,7 @@ fn find_recordings(path: &Path) -> io::Result<Vec<PathBuf>> {
         .collect();
     recording_paths.sort();
     if recording_paths.is_empty() {
-        let text = format!(
-            "{}: no recording of a real run found (recordings are in the nodes' directories, not in the output of `udp collect`)",
-            path.display()
-        );
+        let text = format!("{}: no recording of a real run found", path.display());
         return Err(io::Error::new(io::ErrorKind::NotFound, text));
     }
     Ok(recording_paths)

@@ -59,6 +59,8 @@ pub struct MissingPeers {
     pub all: Vec<NodeId>,
     /// The missing peers that are up, but run a different scenario.
     pub mismatched: Vec<NodeId>,
+    /// The missing peers from whose addresses datagrams arrive that fail authentication.
+    pub unauthenticated: Vec<NodeId>,
 }
 
 /// A request for the time of the run, or a response.
@@ -108,6 +110,8 @@ pub(crate) struct ClockSync {
     scenario: u64,
     /// The peers whose last probe was for a different scenario.
     mismatched: BTreeSet<NodeId>,
+    /// The peers from whose addresses a datagram failed authentication.
+    pub(crate) unauthenticated: BTreeSet<NodeId>,
     nonce: u64,
     /// The best estimate of time zero.
     estimate: Option<(i64, Alignment)>,
@@ -128,6 +132,7 @@ impl ClockSync {
             peers: peers.collect(),
             scenario,
             mismatched: BTreeSet::new(),
+            unauthenticated: BTreeSet::new(),
             nonce,
             estimate: None,
             final_at: i64::MAX,
@@ -170,6 +175,7 @@ impl ClockSync {
         MissingPeers {
             all: self.peers.iter().copied().filter(is_missing).collect(),
             mismatched: self.mismatched.iter().copied().filter(is_missing).collect(),
+            unauthenticated: self.unauthenticated.iter().copied().filter(is_missing).collect(),
         }
     }
 

@@ -88,6 +88,11 @@ impl Outbox {
         self.addresses = addresses;
     }
 
+    /// Returns the node that has this address.
+    pub(crate) fn node_at(&self, address: SocketAddr) -> Option<NodeId> {
+        (0..).zip(&self.addresses).find(|(_, it)| **it == address).map(|(node, _)| NodeId(node))
+    }
+
     /// Returns whether any datagram is waiting for space in a send buffer.
     pub(crate) fn has_backlog(&self) -> bool {
         !self.backlog.datagrams.is_empty()

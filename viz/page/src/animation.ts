@@ -4,7 +4,7 @@ import { describeAsText, formatMs, nodeName } from "./describe.ts";
 import { byId, el } from "./dom.ts";
 import { NONE, type Run } from "./run.ts";
 import type { Palette } from "./scene.ts";
-import { Timeline } from "./timeline.ts";
+import { type Picked, type Timeline, timelineOf } from "./timeline.ts";
 import { LABELED_NODES_MAX, type Point, type Surface, type Target, drawBands, drawFrame, layout, phaseColor } from "./topology.ts";
 
 /** The time that a message with the median latency takes on screen at normal speed, in milliseconds. */
@@ -23,8 +23,8 @@ export interface AnimationHost {
   reveal(event: number): void;
   /** Requests the events around a time outside the excerpt. */
   load?(time: number): void;
-  /** Called for each frame while paused. */
-  paused?(animation: RunAnimation): void;
+  /** Offers the actions on a node or a message. */
+  pick?(picked: Picked): void;
 }
 
 /** The animation of one run. It takes over the controls from the previous one. */
@@ -35,25 +35,19 @@ export class RunAnimation {
   /** The last event that has occurred, and the current time in nanoseconds. */
   event = NONE;
   time = 0;
-  /** The node and the send event that the user has picked. */
-  picked = { node: NONE, message: NONE };
   private targets: Target[] = [];
   /** The ID of the requested frame, or 0 while paused. */
   private frame = 0;
 
   constructor(readonly run: Run, private readonly host: AnimationHost) {
-    this.timeline = new Timeline(run);
+    this.timeline = timelineOf(run);
     this.positions = layout(this.timeline);
-    byId("play").onclick = () => (this.frame ? this.pick({}) : this.play());
-    byId("topology").onclick = (click) => this.pickAt([click.offsetX, click.offsetY]);
+    byId("play").onclick = () => (this.frame ? this.pause() : this.play());
+    byId("topology").onclick = (click) => this.pickAt(click);
     byId("back").onclick = () => this.event > 0 && host.select(this.event - 1);
     byId("forward").onclick = () => this.event + 1 < run.count && host.select(this.event + 1);
     this.slider.oninput = () => this.jump(this.slider.valueAsNumber * this.timeline.duration);
     byId("bands").onclick = (click) => this.jump((click.offsetX / byId("bands").clientWidth) * this.timeline.duration);
-  }
-
-  get isPlaying(): boolean {
-    return this.frame !== 0;
   }
 
   /** Pauses just after an event. */
@@ -63,17 +57,15 @@ export class RunAnimation {
     this.draw();
   }
 
-  /** Pauses, and marks a node or a message. */
-  pick(picked: Partial<RunAnimation["picked"]>): void {
-    Object.assign(this.picked, picked);
-    this.pause();
-    this.draw();
-  }
-
-  private pickAt([x, y]: Point): void {
-    const distance = ({ point }: Target) => Math.hypot(point[0] - x, point[1] - y);
+  /** Pauses, and picks the nearest node or message. */
+  private pickAt({ offsetX, offsetY, clientX: x, clientY: y }: MouseEvent): void {
+    const { run, event, time } = this;
+    const distance = ({ point }: Target) => Math.hypot(point[0] - offsetX, point[1] - offsetY);
     const [nearest] = this.targets.filter((it) => distance(it) < PICK_RADIUS).sort((a, b) => distance(a) - distance(b));
-    this.pick(nearest ? { [nearest.kind]: nearest.index } : {});
+    this.pause();
+    if (!nearest) return;
+    const send = nearest.kind === "message" ? nearest.index : NONE;
+    this.host.pick?.({ run, event, time, send, node: send === NONE ? nearest.index : run.node[send], anchor: { x, y } });
   }
 
   private jump(time: number): void {
@@ -123,7 +115,7 @@ export class RunAnimation {
       const isIdle = time > timeline.timeOf(this.event) + timeline.latency;
       this.seek(isIdle ? Math.max(time, timeline.timeOf(this.event + 1) - timeline.latency / 4) : time);
       if (this.time < end) this.frame = requestAnimationFrame(advance);
-      else this.pick({});
+      else this.pause();
     };
     this.frame = requestAnimationFrame(advance);
   }
@@ -139,16 +131,7 @@ export class RunAnimation {
 
   private draw(): void {
     const { run, event, time, timeline, slider } = this;
-    if (!this.frame) this.host.paused?.(this);
-    const surface = this.surface("topology");
-    this.targets = drawFrame(surface, timeline, this.positions, event, time);
-    const { ctx, palette } = surface;
-    [ctx.strokeStyle, ctx.lineWidth] = [palette.accent, 1.5];
-    for (const { kind, point } of this.targets.filter((it) => this.picked[it.kind] === it.index)) {
-      ctx.beginPath();
-      ctx.arc(...point, kind === "node" && run.nodes <= LABELED_NODES_MAX ? 19 : 8, 0, 2 * Math.PI);
-      ctx.stroke();
-    }
+    this.targets = drawFrame(this.surface("topology"), timeline, this.positions, event, time);
     slider.valueAsNumber = time / timeline.duration;
     slider.ariaValueText = byId("clock").textContent = `${formatMs(time)} ms`;
     byId("last-event").textContent = event === NONE ? "" : describeAsText(run, event);

@@ -72,6 +72,8 @@ export interface Metadata {
   opens_at?: number;
   status_changes: StatusChange[];
   states: StateChange[];
+  /** The first event that `states` does not cover. Missing if they cover the whole run. */
+  states_end?: number;
   /** The changes of state summaries. Missing if the protocol has none. */
   summaries?: [event: number, node: number, summary: StateSummary, at: number][];
   /** The spans of requests, each with the event and the time of its end. Missing if the port has none. */
@@ -99,7 +101,7 @@ export interface StatusChange {
 export interface StateChange {
   event: number;
   node: number;
-  /** A line diff from the previous state. Each step keeps, deletes and inserts lines. Lines after the last step are kept. */
+  /** A diff from the previous state, whose parts are separated by `, `. Each step keeps, deletes and inserts parts. The remaining parts are kept. */
   steps: [stay: number, go: number, come: string[]][];
 }
 
@@ -107,6 +109,8 @@ export interface StateChange {
 export interface StateSummary {
   phase: string;
   detail: string;
+  /** A short list, such as the end of a log. */
+  items?: string[];
 }
 
 /** A timed part of a request. The attempts of one operation can share an ID. */

@@ -19,6 +19,7 @@ const DROP_REASONS: Record<string, string> = {
   overflow: "is dropped by a full queue",
   partitioned: "is dropped by a partition",
   "not sent": "is not sent",
+  "sender crashed": "is lost in the sender's crash",
   forgery_rejected: "is rejected",
   "no channel": "has no channel",
   "too large": "is too large to send",
@@ -152,7 +153,7 @@ export function toText({ subject, action, payload, details }: Description): stri
 
 /** States which events of a run are missing. Returns an empty string if none are. */
 export function describeExtent({ metadata: { window, unrecorded_events: missing } }: Run, canLoad: boolean): string {
-  const advice = canLoad ? "Click the timeline" : "Use “view --at TIME”";
-  if (window) return `This page holds only the events from ${window.map(formatDuration).join(" to ")}. Charts, faults and sampled phases cover the whole run. ${advice} for another part.`;
+  const advice = canLoad ? "Click a chart or the overview" : "Use “view --at TIME”";
+  if (window) return `The diagram and the waterfalls hold only the events from ${window.map(formatDuration).join(" to ")}. ${advice} for another part.`;
   return missing > 0 ? `The last ${formatCount(missing)} events were not recorded.` : "";
 }

@@ -3,25 +3,29 @@
 import { Arrows } from "./arrows.ts";
 import type { AssertionResult } from "./data.ts";
 import { el, querySelector } from "./dom.ts";
-import { positionOf, draw, isRowHighlighted } from "./draw.ts";
+import { ARROWS_MAX, positionOf, draw, isRowHighlighted } from "./draw.ts";
 import type { Lanes } from "./lanes.ts";
 import type { Highlights } from "./highlight.ts";
 import { type Rows, eventsOf, rowAt } from "./rows.ts";
 import { NONE, type Run } from "./run.ts";
 import type { Palette, Scene } from "./scene.ts";
+import { type Picked, timelineOf } from "./timeline.ts";
 import { describeMulticast, formatDuration, formatCount, formatMs, nodeName, describeAsText, describe } from "./describe.ts";
 
 /** Maximum element height that browsers support, in pixels. */
 const HEIGHT_MAX = 16_000_000;
 /** Minimum row height for showing descriptions. */
 const DESCRIPTION_HEIGHT_MIN = 15;
+/** Maximum distance of a click from an arrow, in pixels. */
+const HIT_RADIUS = 6;
+
 /** Padding above the first row. */
 const PADDING_TOP = 8;
 /** Description width, in pixels, below which annotations are abbreviated. */
 const NARROW = 300;
 /** Width of the timestamp column, followed by the minimum and maximum lane width. */
-const TIME_COLUMN_WIDTH = 84;
-const [LANE_MIN, LANE_MAX] = [20, 76];
+const TIME_COLUMN_WIDTH = 80;
+const [LANE_MIN, LANE_MAX] = [24, 96];
 
 /** Labels for the reasons that a run can end. */
 const STOP_REASONS: Record<string, string> = {
@@ -47,7 +51,8 @@ export interface DiagramContent {
 export interface Actions {
   select(event: number): void;
   expand(row: number): void;
-  hide(node: number): void;
+  pickNode(node: number, anchor: Picked["anchor"]): void;
+  pickEvent(event: number, anchor: Picked["anchor"]): void;
   moved(): void;
   /** Called when the user scrolls the diagram. */
   scrolled(): void;
@@ -79,12 +84,23 @@ export class Diagram {
     matchMedia("(prefers-color-scheme: dark)").addEventListener("change", () => this.reloadColors());
     this.canvas.addEventListener("click", (click) => {
       const event = this.nearestEvent(click.offsetX, click.offsetY);
-      if (event !== NONE) this.actions.select(event);
+      if (event !== NONE) this.click(event, click);
+    });
+    this.scroll.addEventListener("keydown", (key) => {
+      const row = this.lines.querySelector(".selected .description")?.getBoundingClientRect();
+      if (key.key !== "Enter" || !row || !this.content) return;
+      key.preventDefault();
+      this.actions.pickEvent(this.content.selected, { x: row.left, y: row.bottom, isKeyboard: true });
     });
     this.canvas.addEventListener("mousemove", (move) => {
       const event = this.nearestEvent(move.offsetX, move.offsetY);
       this.canvas.title = event === NONE || !this.content ? "" : describeAsText(this.content.run, event);
     });
+  }
+
+  private click(event: number, { clientX: x, clientY: y }: MouseEvent): void {
+    this.actions.select(event);
+    this.actions.pickEvent(event, { x, y });
   }
 
   /** Reloads the colors from the style sheet. */
@@ -169,7 +185,7 @@ export class Diagram {
 
   /** Scrolls to a vertical offset, in diagram pixels. */
   jump(top: number): void {
-    this.scroll.scrollTop = (top + PADDING_TOP) / this.scale();
+    this.scroll.scrollTop = Math.max(0, top + PADDING_TOP) / this.scale();
   }
 
   /** Returns the total height of the diagram, in pixels. */
@@ -212,7 +228,7 @@ export class Diagram {
   /** Returns the lane width, in pixels. */
   private lane(): number {
     const { lanes, line } = this.content as DiagramContent;
-    const room = this.scroll.clientWidth - TIME_COLUMN_WIDTH - (line < DESCRIPTION_HEIGHT_MIN ? 24 : Math.max(220, this.scroll.clientWidth * 0.45));
+    const room = this.scroll.clientWidth - TIME_COLUMN_WIDTH - (line < DESCRIPTION_HEIGHT_MIN ? 24 : Math.max(220, this.scroll.clientWidth * 0.55));
     const maxWidth = line < DESCRIPTION_HEIGHT_MIN ? 3 * LANE_MAX : LANE_MAX;
     return Math.max(LANE_MIN, Math.min(maxWidth, Math.floor(room / lanes.node.length)));
   }
@@ -258,16 +274,21 @@ export class Diagram {
     const roles = isStaggered ? undefined : run.metadata.roles;
     const rolesFit = roles !== undefined && lanes.node.every((node) => node === NONE || 6.5 * roles[node].length < lane);
     this.names.classList.toggle("roles", rolesFit);
+    const pick = (node: number, click: MouseEvent) => {
+      const { left: x, bottom: y } = (click.currentTarget as HTMLElement).getBoundingClientRect();
+      this.actions.pickNode(node, { x, y, isKeyboard: click.detail === 0 });
+    };
     const head = (node: number, index: number) => {
       const label = node === NONE ? el("span", { title: `${lanes.others} other nodes share this lane` }, `+${lanes.others}`)
-        : el("button", { type: "button", title: `Hide the lane of node ${node}`, on: { click: () => this.actions.hide(node) } }, nodeName(node));
+        : el("button", { type: "button", on: { click: (click) => pick(node, click as MouseEvent) } }, nodeName(node));
       if (rolesFit && node !== NONE) label.append(el("small", {}, roles?.[node] ?? ""));
-      label.style.left = `${TIME_COLUMN_WIDTH + (index + 0.5) * lane - width / 2}px`;
-      label.style.width = `${width}px`;
+      label.style.left = `${TIME_COLUMN_WIDTH + (index + 0.5) * lane}px`;
+      label.style.width = `${Math.min(width - 2, rolesFit ? width : 48)}px`;
       if (involved.includes(node)) label.className = "involved";
       return label;
     };
-    this.names.replaceChildren(...lanes.node.map(head));
+    const unit = el("span", { class: "unit" }, "ms");
+    this.names.replaceChildren(...lanes.node.map(head), unit);
   }
 
   /** Renders the timestamps and descriptions beside the lanes. */
@@ -277,6 +298,7 @@ export class Diagram {
     const isNarrow = this.scroll.clientWidth - width < NARROW;
     const all: HTMLElement[] = line < DESCRIPTION_HEIGHT_MIN ? this.times(scene, first, last) : [];
     let before = NaN;
+    const states = new Map<number, string>();
     for (let row = first; line >= DESCRIPTION_HEIGHT_MIN && row <= last && row < rows.event.length; row++) {
       const event = rows.event[row];
       const top = rows.top[row] * line - offset;
@@ -301,13 +323,18 @@ export class Diagram {
       if (payload) text.append(" ", el("code", {}, payload));
       if (more) text.append(" ", el("small", {}, more));
       const description = el("span", { class: "description" }, text);
+      // A node's summary appears in its first row on screen, and whenever it has changed since.
+      const summary = run.metadata.summaries && run.node[event] !== NONE && !isNarrow ? timelineOf(run).summary(run.node[event], event) : undefined;
+      const state = [summary?.phase, summary?.detail].filter(Boolean).join(", ");
+      if (state && state !== states.get(run.node[event]) && !run.isAtDownNode(event)) description.append(el("span", { class: "state", title: `State of ${nodeName(run.node[event])} after this step` }, state));
+      states.set(run.node[event], state);
       if (events.some((one) => run.id[one] === assertion?.violation?.since_event)) description.append(el("mark", {}, violationLabel(assertion as AssertionResult, isNarrow)));
       if (events.includes(divergence)) description.append(el("mark", { class: "divergence" }, isNarrow ? "diverges" : "the runs diverge here"));
       description.style.left = `${width}px`;
       const classes = ["line", run.kindOf(event), dim && "dim", isSelected && "selected"].filter(Boolean).join(" ");
       const option = el("div", {
         class: classes, role: "option", id: `${this.name}event-${run.id[event]}`, "aria-selected": isSelected,
-        title: describeAsText(run, event), on: { click: () => this.actions.select(event) }, ...position,
+        title: describeAsText(run, event), on: { click: (click) => this.click(event, click as MouseEvent) }, ...position,
       }, time, description);
       all.push(positioned(option, top, 0, line));
     }
@@ -336,7 +363,7 @@ export class Diagram {
     return all;
   }
 
-  /** Returns the event nearest to a canvas position. */
+  /** Returns the event at a canvas position: a marker, or else the end of an arrow, or else the nearest event. */
   private nearestEvent(x: number, y: number): number {
     if (!this.content) return NONE;
     const scene = this.scene();
@@ -350,6 +377,15 @@ export class Diagram {
       const point = positionOf(scene, event);
       const distance = Math.abs(point.y - y) * 3 + Math.abs(point.x - x);
       if (distance < minDistance) [found, minDistance] = [event, distance];
+    }
+    if (minDistance < 2 * HIT_RADIUS) return found;
+    const [first, last] = this.visibleRows();
+    minDistance = HIT_RADIUS;
+    for (const end of scene.arrows.overlapping(rows.first[first], rows.first[last + 1] ?? scene.run.count - 1, ARROWS_MAX)) {
+      const [a, b] = [positionOf(scene, scene.run.cause[end]), positionOf(scene, end)];
+      const along = Math.max(0, Math.min(1, ((x - a.x) * (b.x - a.x) + (y - a.y) * (b.y - a.y)) / ((b.x - a.x) ** 2 + (b.y - a.y) ** 2)));
+      const distance = Math.hypot(a.x + along * (b.x - a.x) - x, a.y + along * (b.y - a.y) - y);
+      if (distance < minDistance && rows.visible[end] !== 0) [found, minDistance] = [end, distance];
     }
     return found;
   }

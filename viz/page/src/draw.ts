@@ -9,9 +9,9 @@ import { NONE } from "./run.ts";
 import type { Scene } from "./scene.ts";
 
 /** Maximum number of arrows per frame. More would be indistinguishable. */
-const ARROWS_MAX = 3000;
+export const ARROWS_MAX = 3000;
 /** Drop reasons that occur in transit. These drops are drawn between the lanes. */
-const IN_TRANSIT_DROPS = ["lost", "corrupted", "overflow", "partitioned", "forgery_rejected", "no channel", "too large"];
+const IN_TRANSIT_DROPS = ["lost", "sender crashed", "corrupted", "overflow", "partitioned", "forgery_rejected", "no channel", "too large"];
 
 /** Returns the position of an event, in pixels. */
 export function positionOf(scene: Scene, event: number): { x: number; y: number } {
@@ -42,7 +42,7 @@ export function draw(ctx: CanvasRenderingContext2D, scene: Scene, first: number,
   const [from, to] = [rows.first[first], last + 1 < rows.first.length ? rows.first[last + 1] - 1 : run.count - 1];
   drawFaults(ctx, scene, from, to);
   ctx.lineWidth = 1;
-  ctx.strokeStyle = palette.grid;
+  ctx.strokeStyle = palette.faint;
   const end = Math.min(scene.height, bottom(scene));
   lanes.node.forEach((_, lane) => {
     const x = Math.round(scene.left + (lane + 0.5) * scene.lane) + 0.5;
@@ -142,8 +142,7 @@ function drawArrow(ctx: CanvasRenderingContext2D, scene: Scene, end: number, hig
   if (rows.visible[start] === 0 && rows.visible[end] === 0) return;
   const [a, b] = [positionOf(scene, start), positionOf(scene, end)];
   const arrives = run.kindOf(end) === "recv";
-  const isPartitioned = run.partitionOf(run.fault[end]) !== undefined && !arrives;
-  ctx.strokeStyle = !highlights ? palette.faint : isPartitioned ? palette.unsure : scene.highlights === null ? palette.muted : palette.accent;
+  ctx.strokeStyle = !highlights ? palette.faint : !arrives ? palette.unsure : scene.highlights === null ? palette.muted : palette.accent;
   ctx.lineWidth = highlights && scene.highlights !== null ? 1.75 : 1;
   if (!arrives) ctx.setLineDash([4, 3]);
   if (Math.abs(a.x - b.x) < 1) {

@@ -35,6 +35,12 @@ export function highlightViolation(run: Run, assertion: AssertionResult): Highli
     for (const cause of run.chain(event)) highlights[cause] = Math.max(highlights[cause], 1);
   }
   for (const event of keyEvents) highlights[event] = 2;
+  // A message that a key step sent to an affected node and that was lost is part of the explanation.
+  const [steps, drop] = [new Set(keyEvents), run.metadata.kinds.indexOf("drop")];
+  for (let event = 0; event < run.count; event++) {
+    const send = run.kind[event] === drop ? run.sendOf(event) : NONE;
+    if (send !== NONE && steps.has(run.cause[send]) && violation.nodes.includes(run.peer[send])) [highlights[send], highlights[event]] = [highlights[send] || 1, 1];
+  }
   return highlights;
 }
 

@@ -57,7 +57,7 @@ class History {
     const { run } = this;
     const changes = this.states.get(run.node[event]) ?? [];
     const now = lastChangeIndex(changes, run.id[event]);
-    if (now === -1) return null;
+    if (now === -1 || run.id[event] >= (run.metadata.states_end ?? Infinity)) return null;
     const changed = now > 0 && changes[now].event >= run.id[stepStart(run, event)];
     const after = reconstructState(changes, now);
     return { before: changed ? reconstructState(changes, now - 1) : after, after };
@@ -80,7 +80,7 @@ function reconstructState(changes: StateChange[], index: number): string {
     }
     lines = next.concat(lines.slice(at));
   }
-  return lines.join("\n");
+  return lines.join(", ");
 }
 
 function add<K, V>(all: Map<K, V[]>, key: K, value: V): void {

@@ -1,4 +1,4 @@
-// Formats a node's state for display. Rust's `Debug` output is a deep tree with one line per bracket. This module condenses it into an
+// Formats a node's state for display. Rust's `Debug` output is a deep tree on one line. This module condenses it into an
 // outline without layer and value wrappers.
 
 /** A line of the tree and the contents of its brackets. */
@@ -22,7 +22,7 @@ const LINE_MAX = 56;
 
 /** Returns the outline of a state, with one line per item. */
 export function outline(state: string): string {
-  const lines = state.split("\n");
+  const lines = splitAtBrackets(state);
   const out: string[] = [];
   for (let i = 0; i < lines.length;) {
     const { branch, next } = parseBranch(lines, i);
@@ -33,6 +33,16 @@ export function outline(state: string): string {
     i = next;
   }
   return out.join("\n");
+}
+
+/** Puts each item and each closing bracket on its own line, as `{:#?}` does. */
+function splitAtBrackets(state: string): string[] {
+  const separate = (token: string) => (token.length > 1 ? token : "{([,".includes(token) ? `${token}\n` : `\n${token}`);
+  // The type of a marker can contain any brackets.
+  let plain = state.replaceAll("fn() -> ", "");
+  for (let before = ""; before !== plain;) plain = (before = plain).replace(/(PhantomData<[^<>]*)<[^<>]*>/g, "$1");
+  const text = plain.replace(/PhantomData<[^<>]*>/g, "PhantomData").replace(/"(?:\\.|[^"\\])*"|(?<!\w)'(?:\\.|[^'\\])*'|\{\}|\(\)|\[\]|[{}()[\],]/g, separate);
+  return text.split("\n").map((line) => line.trim()).filter(Boolean);
 }
 
 /** Parses the branch at line `start`. Returns the branch and the index of the next line. */

@@ -5,7 +5,6 @@
 import type { Palette } from "./scene.ts";
 import { NONE, type Run, partitionPoint } from "./run.ts";
 import { formatCount, formatMs } from "./describe.ts";
-import type { Axis } from "./rows.ts";
 
 /** Runs that fit on a few screens need no overview. */
 const EVENTS_MIN = 400;
@@ -17,7 +16,7 @@ const PARTITION_CELLS_MAX = 20_000;
 
 /** Returns whether the run needs an overview. */
 export function needsOverview(run: Run): boolean {
-  return run.metadata.metrics !== undefined || run.count >= EVENTS_MIN || run.nodes >= NODES_MIN;
+  return run.count >= EVENTS_MIN || run.nodes >= NODES_MIN;
 }
 
 /** Returns the height of a run's overview, in pixels. */
@@ -49,22 +48,17 @@ export class Overview {
   }
 
   /** Returns the horizontal position of an event, from 0 to 1. */
-  eventPosition(event: number, axis: Axis): number {
+  eventPosition(event: number): number {
     const { run } = this;
     if (run.count < 2) return 0;
-    return axis === "order" ? event / (run.count - 1) : run.at[event] / (run.at[run.count - 1] || 1);
-  }
-
-  /** Returns the horizontal position of a virtual time, from 0 to 1. */
-  timePosition(time: number, axis: Axis): number {
-    return axis === "order" ? this.eventPosition(this.eventAt(time), axis) : Math.min(1, time / (this.run.at[this.run.count - 1] || 1));
+    return run.at[event] / (run.at[run.count - 1] || 1);
   }
 
   /** Returns the event at a horizontal position. */
-  event(position: number, axis: Axis): number {
+  event(position: number): number {
     const { run } = this;
     const clamped = Math.max(0, Math.min(1, position));
-    return axis === "order" ? Math.round(clamped * (run.count - 1)) : this.eventAt(clamped * run.at[run.count - 1]);
+    return this.eventAt(clamped * run.at[run.count - 1]);
   }
 
   /** Returns the first event at or after `time`. */
@@ -77,12 +71,12 @@ export class Overview {
     return this.order[Math.max(0, Math.min(this.order.length - 1, Math.floor(position * this.order.length)))];
   }
 
-  draw(ctx: CanvasRenderingContext2D, width: number, axis: Axis, palette: Palette): void {
+  draw(ctx: CanvasRenderingContext2D, width: number, palette: Palette): void {
     ctx.clearRect(0, 0, width, this.height);
     const rowHeight = this.height / this.run.nodes;
     const bar = (node: number, from: number, to: number, color: string) => {
       ctx.fillStyle = color;
-      const [left, right] = [this.eventPosition(from, axis) * width, to >= this.run.count ? width : this.eventPosition(to, axis) * width];
+      const [left, right] = [this.eventPosition(from) * width, to >= this.run.count ? width : this.eventPosition(to) * width];
       const top = this.row[node] * rowHeight;
       ctx.fillRect(left, rowHeight < 1 ? Math.floor(top) : top, Math.max(1, right - left), Math.max(1, rowHeight - (rowHeight > 3 ? 1 : 0)));
     };
@@ -95,8 +89,8 @@ export class Overview {
         ctx.globalAlpha = 1;
       } else if (!interval.down && interval.node === NONE) {
         ctx.fillStyle = palette.shade;
-        const left = this.eventPosition(interval.from, axis) * width;
-        ctx.fillRect(left, 0, Math.max(1, (interval.to < this.run.count ? this.eventPosition(interval.to, axis) * width : width) - left), this.height);
+        const left = this.eventPosition(interval.from) * width;
+        ctx.fillRect(left, 0, Math.max(1, (interval.to < this.run.count ? this.eventPosition(interval.to) * width : width) - left), this.height);
       }
     }
     if (this.dissemination) {
@@ -113,7 +107,7 @@ export class Overview {
         if (delivery < end) bar(node, delivery, end, palette.known);
       }
     } else {
-      this.drawDensity(ctx, width, axis, palette.muted);
+      this.drawDensity(ctx, width, palette.muted);
     }
     ctx.globalAlpha = 0.4;
     for (const interval of this.run.intervals) if (interval.down) bar(interval.node, interval.from, interval.to, palette.bad);
@@ -121,17 +115,17 @@ export class Overview {
   }
 
   /** Draws the event density. Darker cells contain more events. */
-  private drawDensity(ctx: CanvasRenderingContext2D, width: number, axis: Axis, color: string): void {
+  private drawDensity(ctx: CanvasRenderingContext2D, width: number, color: string): void {
     const { run } = this;
     const columns = Math.ceil(width / 2);
     const rows = Math.min(run.nodes, Math.floor(this.height));
     const counts = new Uint32Array(columns * rows);
-    const scale = (columns - 1) / (axis === "order" ? run.count : run.at[run.count - 1] || 1);
+    const scale = (columns - 1) / (run.at[run.count - 1] || 1);
     let max = 1;
     for (let event = 0; event < run.count; event++) {
       if (run.node[event] === NONE) continue;
       const row = Math.floor((this.row[run.node[event]] * rows) / run.nodes);
-      const cell = row * columns + Math.floor((axis === "order" ? event : run.at[event]) * scale);
+      const cell = row * columns + Math.floor(run.at[event] * scale);
       max = Math.max(max, ++counts[cell]);
     }
     ctx.fillStyle = color;

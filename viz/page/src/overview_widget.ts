@@ -1,10 +1,9 @@
 // The overview widget above the lanes. It draws the overview, outlines the viewport, and scrolls the diagram on click or drag.
 
-import { MetricCharts } from "./metric_charts.ts";
 import type { Diagram } from "./diagram.ts";
 import { byId } from "./dom.ts";
 import { Overview, height, needsOverview } from "./overview.ts";
-import type { Axis, Rows } from "./rows.ts";
+import type { Rows } from "./rows.ts";
 import type { Run } from "./run.ts";
 
 /** Event count at which drawing the overview takes longer than a frame. */
@@ -14,10 +13,8 @@ const DEFER_EVENTS_MIN = 10_000;
 export class OverviewWidget {
   private readonly map = byId<HTMLCanvasElement>("map");
   private readonly cache = new WeakMap<Run, Overview>();
-  private readonly charts = new MetricCharts();
   private run: Run | null = null;
   private overview: Overview | null = null;
-  private axis: Axis = "time";
   private rows: Rows | null = null;
 
   /** `add` is called with the clicked node, to give that node a lane. `load` requests the events at a time outside the excerpt. */
@@ -29,16 +26,14 @@ export class OverviewWidget {
       this.seek(pointer);
     });
     map.addEventListener("pointermove", (pointer) => pointer.buttons === 1 && this.seek(pointer));
-    byId("charts").addEventListener("pointerdown", (pointer) => this.seek(pointer));
-    byId("charts").addEventListener("pointermove", (pointer) => pointer.buttons === 1 && this.seek(pointer));
-    addEventListener("resize", () => this.redraw());
+    new ResizeObserver(() => this.redraw()).observe(byId("stage"));
     matchMedia("(prefers-color-scheme: dark)").addEventListener("change", () => this.redraw());
   }
 
   /** Shows the overview if the run needs one. For long runs, drawing is deferred so that the lanes appear first. */
-  show(run: Run, axis: Axis): void {
-    if (this.run === run && this.axis === axis) return;
-    [this.run, this.axis] = [run, axis];
+  show(run: Run): void {
+    if (this.run === run) return;
+    this.run = run;
     this.overview = this.cache.get(run) ?? null;
     byId("overview").hidden = !needsOverview(run);
     if (!needsOverview(run)) return;
@@ -53,7 +48,7 @@ export class OverviewWidget {
     const { overview } = this;
     const { first } = rows;
     if (!overview || first.length === 0) return;
-    const [from, to] = this.diagram().visibleRows().map((row) => overview.eventPosition(first[Math.min(row, first.length - 1)], this.axis));
+    const [from, to] = this.diagram().visibleRows().map((row) => overview.eventPosition(first[Math.min(row, first.length - 1)]));
     const { style } = byId("frame");
     [style.left, style.width] = [`${from * 100}%`, `${(to - from) * 100}%`];
   }
@@ -69,18 +64,20 @@ export class OverviewWidget {
     [map.width, map.height] = [width * pixelRatio, overview.height * pixelRatio];
     const ctx = map.getContext("2d") as CanvasRenderingContext2D;
     ctx.scale(pixelRatio, pixelRatio);
-    overview.draw(ctx, width, this.axis, this.diagram().palette);
-    this.charts.draw(run, overview, width, this.axis, this.diagram().palette);
+    overview.draw(ctx, width, this.diagram().palette);
+    // Outside an excerpt, the map is empty although the system is not idle.
+    const [from, until] = (run.metadata.window ?? [0, Infinity]).map((it) => Math.min(100, (100 * it) / (run.at[run.count - 1] || 1)));
+    map.style.background = `linear-gradient(90deg, transparent ${from}%, var(--paper) ${from}% ${until}%, transparent ${until}%), repeating-linear-gradient(135deg, var(--grid) 0 2px, var(--paper) 2px 7px)`;
     byId("caption").textContent = overview.caption;
     map.setAttribute("aria-label", overview.caption);
     if (this.rows) this.frame(this.rows);
   }
 
   private seek(pointer: PointerEvent): void {
-    const [{ run, overview }, position] = [this, pointer.offsetX / byId("charts").clientWidth];
+    const [{ run, overview }, position] = [this, pointer.offsetX / this.map.clientWidth];
     if (!run || !overview) return;
     const [time, window] = [Math.max(0, Math.min(1, position)) * run.at[run.count - 1], run.metadata.window];
-    if (this.load && window && this.axis === "time" && (time < window[0] || time > window[1])) this.load(time);
-    else this.diagram().reveal(overview.event(position, this.axis), true);
+    if (this.load && window && (time < window[0] || time > window[1])) this.load(time);
+    else this.diagram().reveal(overview.event(position), true);
   }
 }

@@ -9,6 +9,10 @@ import { type Link, parseLink } from "./link.ts";
 import * as panel from "./panel.ts";
 import { rows } from "./rows.ts";
 import { NONE, type Run, partitionPoint } from "./run.ts";
+import { drawCharts } from "./metric_charts.ts";
+import { type Tab, listenToTabs, showPane, showTab } from "./stage.ts";
+import type { Picked } from "./timeline.ts";
+import { renderWaterfall } from "./waterfall.ts";
 import { OverviewWidget } from "./overview_widget.ts";
 import * as toolbar from "./toolbar.ts";
 import { type View, ZOOM, initialView, fromLink, toLink } from "./view.ts";
@@ -19,11 +23,17 @@ const EXPAND_MAX = 200;
 /** Minimum width for two side-by-side diagrams, in pixels. */
 const SIDE_BY_SIDE_WIDTH_MIN = 860;
 
+/** Maximum width at which the panes are stacked, in pixels. */
+const PHONE_WIDTH_MAX = 900;
+
 /** The visible part of a run and its event count. */
 type VisibleRun = DiagramContent & { visibleCount: number; view: View };
 
 /** The owner of a page whose runs come from a backend. It also owns the URL. */
-export type PageHost = Pick<AnimationHost, "load" | "paused"> & Pick<panel.Actions, "inspect">;
+export interface PageHost extends Pick<AnimationHost, "load" | "pick">, Pick<panel.Actions, "inspect"> {
+  /** Called when the tab changes. */
+  opened(tab: Tab): void;
+}
 
 /** A viewer for one or more runs. Two runs appear side by side if they fit; user actions apply to the active run. */
 export class Page {
@@ -38,6 +48,9 @@ export class Page {
   private readonly expanded: Uint8Array[];
   private readonly visibleCache: VisibleRun[] = [];
   private view: View;
+  /** The run that the stage shows. */
+  private stagedRun: Run | null = null;
+  tab: Tab = "diagram";
   /** The animation of the active run, if it is shown. */
   private animation: RunAnimation | null = null;
 
@@ -62,16 +75,14 @@ export class Page {
     toolbar.listen(() => this.run, () => this.view, (change) => this.change(change));
     byId("out").addEventListener("click", () => this.zoom(-1));
     byId("in").addEventListener("click", () => this.zoom(1));
-    byId("animate").addEventListener("click", () => this.showAnimation(!this.animation));
-    addEventListener("resize", () => this.animation?.redraw());
-    matchMedia("(prefers-color-scheme: dark)").addEventListener("change", () => this.animation?.redraw());
+    listenToTabs((tab) => this.openTab(tab));
+    showPane("side", innerWidth > PHONE_WIDTH_MAX);
+    new ResizeObserver(() => this.redraw()).observe(byId("stage"));
+    matchMedia("(prefers-color-scheme: dark)").addEventListener("change", () => this.redraw());
     document.addEventListener("keydown", (key) => this.key(key));
     if (host) return;
     if (location.hash) this.follow(parseLink(location.hash));
     else this.start();
-    // Without a failure to show, the phases are the best overview of a run.
-    const hasPhases = this.run.metadata.summaries?.some(([, , { phase }]) => phase !== "");
-    if (hasPhases && runs.length === 1 && this.run.metadata.opens_at === undefined && !this.run.metadata.metrics) this.showAnimation(true);
     addEventListener("hashchange", () => this.follow(parseLink(location.hash)));
   }
 
@@ -81,10 +92,12 @@ export class Page {
     [this.runs[0], this.expanded[0]] = [run, new Uint8Array(run.count)];
     this.view = this.initialViews[0] = initialView(run, 0);
     this.update();
-    if (!isEdit && !animation) this.showAnimation(true);
+    if (!isEdit) {
+      this.openTab("diagram");
+      this.diagram.jump(-Infinity);
+    }
     const time = isEdit && animation && !run.metadata.window ? animation.time : run.metadata.opens_at;
     if (time || time === 0 && animation?.event !== NONE) this.animation?.seek(time);
-    if (isEdit && animation) this.animation?.pick({ node: animation.picked.node });
     this.openAll();
   }
 
@@ -114,13 +127,22 @@ export class Page {
         activate();
         this.expand(row);
       },
-      hide: (node: number) => {
+      pickNode: (node: number, anchor: Picked["anchor"]) => {
         activate();
-        this.change({ nodes: this.view.nodes.filter((other) => other !== node) });
+        const hideLane = () => this.change({ nodes: this.view.nodes.filter((other) => other !== node) });
+        if (this.host?.pick) this.host.pick({ ...this.pickedAt(this.view.selected, anchor), node, hideLane });
+        else hideLane();
       },
+      pickEvent: (event: number, anchor: Picked["anchor"]) => this.run.node[event] !== NONE && this.host?.pick?.(this.pickedAt(event, anchor)),
       moved: () => this.diagrams[index] === this.diagram && this.overview.frame(this.visible.rows),
       scrolled: () => this.isSideBySide && this.diagrams[1 - index].follow(this.diagrams[index].time()),
     };
+  }
+
+  /** Returns the node and the message of an event. */
+  private pickedAt(event: number, anchor: Picked["anchor"]): Picked {
+    const { run } = this;
+    return { run, anchor, event, time: run.at[event] ?? 0, node: run.node[event], send: run.sendOf(event) };
   }
 
   /** Lays out two runs side by side if they fit. */
@@ -204,24 +226,44 @@ export class Page {
     this.renderRunSelector();
     byId("extent").textContent = describeExtent(run, this.host !== undefined);
     byId("extent").hidden = byId("extent").textContent === "";
-    this.overview.show(run, view.axis);
+    this.overview.show(run);
     this.diagram.show(this.visibleFor(view), anchor);
-    if (this.animation && this.animation.run !== run) this.showAnimation(true);
+    if (this.stagedRun !== run) this.openTab(this.tab);
   }
 
-  private showAnimation(isShown: boolean): void {
-    this.animation?.pause();
-    byId("animation").hidden = !isShown;
-    byId("animate").ariaPressed = String(isShown);
-    this.animation = !isShown ? null : new RunAnimation(this.run, {
-      ...this.host,
-      palette: () => this.diagram.palette,
-      select: (event) => this.goTo(event),
-      reveal: (event) => this.diagram.reveal(event, true),
-    });
-    this.animation?.goTo(this.view.selected);
+  /** Shows a tab, or the diagram if the run has nothing for that tab. */
+  private openTab(wanted: Tab): void {
+    const { run, view, animation } = this;
+    const empty: Tab[] = [];
+    if (!run.metadata.spans) empty.push("waterfall");
+    if (!run.metadata.metrics && !this.host) empty.push("charts");
+    const [tab, previous] = [empty.includes(wanted) ? "diagram" : wanted, this.tab];
+    [this.tab, this.stagedRun] = [tab, run];
+    showTab(tab, empty);
+    animation?.pause();
+    this.animation = tab !== "animation" ? null : new RunAnimation(run, { ...this.host, palette: () => this.diagram.palette, select: (event) => this.goTo(event), reveal: (event) => this.diagram.reveal(event, true) });
+    this.animation?.goTo(view.selected);
+    if (view.selected === NONE && run.metadata.opens_at) this.animation?.seek(run.metadata.opens_at);
+    if (tab === "waterfall") renderWaterfall(run, view.selected, (event) => this.showInDiagram(event));
+    this.redraw();
+    if (tab !== previous) this.host?.opened(tab);
+  }
+
+  /** Draws the canvases of the stage, as is needed after a change of size or colors. */
+  private redraw(): void {
+    const { run } = this;
     this.animation?.redraw();
-    this.overview.redraw();
+    if (this.tab !== "charts") return;
+    drawCharts(run, this.diagram.palette, (time) => {
+      const [from, until] = run.metadata.window ?? [0, Infinity];
+      this.showInDiagram(partitionPoint(run.count - 1, (event) => run.at[event] < time));
+      if (time < from || time > until) this.host?.load?.(time);
+    });
+  }
+
+  private showInDiagram(event: number): void {
+    this.openTab("diagram");
+    this.goTo(event);
   }
 
   /** Returns the visible part of a run, cached by view identity. Every change creates a new view object. */
@@ -276,6 +318,7 @@ export class Page {
       this.diagram.open(this.focusedEvent);
     },
     close: () => this.change({ selected: NONE }, this.view.selected),
+    showWaterfall: () => this.openTab("waterfall"),
   };
 
   private select(event: number): void {
@@ -354,7 +397,7 @@ export class Page {
 
   private key(key: KeyboardEvent): void {
     const keys = byId<HTMLDialogElement>("keys");
-    if (key.ctrlKey || key.metaKey || key.altKey || document.querySelector("dialog[open]") || (key.target as HTMLElement).isContentEditable) return;
+    if (key.ctrlKey || key.metaKey || key.altKey || document.querySelector("dialog[open]") || (key.target as HTMLElement).closest("[contenteditable], [role=dialog]")) return;
     if (key.target instanceof HTMLSelectElement || key.target instanceof HTMLInputElement && key.target.type !== "checkbox") {
       if (key.key === "Escape" || key.key === "Enter") key.target.blur();
       return;
@@ -366,7 +409,7 @@ export class Page {
       ArrowUp: () => this.step(-1),
       ArrowLeft: () => view.selected !== NONE && this.goTo(run.cause[view.selected]),
       ArrowRight: () => view.selected !== NONE && this.goTo(run.effects(view.selected)[0]),
-      a: () => this.showAnimation(!this.animation),
+      a: () => this.openTab(this.animation ? "diagram" : "animation"),
       w: () => mode("chain"),
       p: () => mode("past"),
       f: () => mode("future"),
@@ -376,7 +419,11 @@ export class Page {
       d: () => this.switchRun((view.run + 1) % this.runs.length),
       "+": () => this.zoom(1),
       "-": () => this.zoom(-1),
-      "/": () => byId("text").focus(),
+      "/": () => {
+        this.openTab("diagram");
+        byId<HTMLDetailsElement>("tools").open = true;
+        byId("text").focus();
+      },
       "?": () => keys.showModal(),
       Escape: () => this.actions.close(),
     };

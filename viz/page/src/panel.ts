@@ -4,7 +4,7 @@ import { el, byId } from "./dom.ts";
 import type { AssertionResult, Status, Violation } from "./data.ts";
 import type { HighlightMode } from "./highlight.ts";
 import { NONE, type Run } from "./run.ts";
-import { renderRequests, renderWaterfall } from "./waterfall.ts";
+import { endsSpan } from "./waterfall.ts";
 import { outline } from "./outline.ts";
 import { type DiffLine, changedLines, diffLines, historyOf } from "./history.ts";
 import { faultId, describeMulticast, toText, formatCount, formatMs, nodeName, formatRoles, describeAsText, formatPartition } from "./describe.ts";
@@ -15,6 +15,7 @@ export interface Actions {
   highlight(mode: HighlightMode): void;
   explain(assertion: number): void;
   close(): void;
+  showWaterfall(): void;
   /** Fetches the states and statuses at an event, which the run then does not contain. */
   inspect?(run: Run, event: number): Promise<Inspection>;
 }
@@ -59,6 +60,8 @@ export function renderSummary(run: Run, explained: number, actions: Actions): vo
       el("p", { class: "facts", title: result.protocol }, `${result.protocol_brief ?? result.protocol} over ${result.links}`)),
   ];
   parts.push(el("p", { class: `verdict ${result.verdict}` }, el("b", {}, VERDICTS[result.verdict] ?? result.verdict), summary(run)));
+  byId("toggle-side").className = result.verdict;
+  byId("toggle-side").replaceChildren(el("b", {}, VERDICTS[result.verdict] ?? result.verdict));
   if (result.stop_reason === "events" || result.stop_reason === "memory") {
     parts.push(el("p", { class: "warning" }, `The run was cut short by the limit stop.${result.stop_reason}.`));
   }
@@ -83,7 +86,7 @@ export function renderSummary(run: Run, explained: number, actions: Actions): vo
     if (injected.length > FAULTS_MAX) list.push(el("li", { class: "facts" }, `and ${formatCount(injected.length - FAULTS_MAX)} more`));
     parts.push(el("section", {}, el("h3", {}, "Injected faults"), el("ul", { class: "faults" }, ...list)));
   }
-  byId("summary").replaceChildren(...parts, ...(result.limits ?? []).map((it) => el("p", { class: "warning" }, `Note: ${it}.`)), ...expected, ...renderRequests(run, actions.select), renderReproduce(result.reproduce));
+  byId("summary").replaceChildren(...parts, ...(result.limits ?? []).map((it) => el("p", { class: "warning" }, `Note: ${it}.`)), ...expected, renderReproduce(result.reproduce));
 }
 
 /** Renders the target of a fault: the network or the affected nodes, if any. */
@@ -114,7 +117,7 @@ function summary(run: Run): string {
     .map(([verdict, label]) => [unexpected.filter((assertion) => assertion.verdict === verdict).length, label] as const)
     .filter(([count]) => count > 0)
     .map(([count, label], index) => (index === 0 ? `${count} of ${all} ${label}` : `${count} ${label}`));
-  const tally = counts.length > 0 ? counts.join(", ") : all > 0 ? `${all} of ${all}` : "";
+  const tally = counts.length > 0 ? counts.join(", ") : all > 0 ? `${all} of ${all} assertions` : "";
   return [tally, `${formatCount(Number(metrics.events ?? run.count))} events`].filter(Boolean).join("  ·  ");
 }
 
@@ -206,7 +209,7 @@ export function renderEvent(run: Run, event: number, mode: HighlightMode, action
     el("p", { class: "message" }, group.length > 1 ? toText(describeMulticast(run, group)) : describeAsText(run, event)),
     ...(fault ? [el("p", { class: "facts" }, run.faultOf(event))] : []),
     el("div", { class: "choice", role: "group", "aria-label": "Highlight mode" }, ...choice),
-    ...renderWaterfall(run, event, actions.select),
+    ...(endsSpan(run, event) ? [el("button", { type: "button", class: "copy", on: { click: actions.showWaterfall } }, "Show the waterfall of this request")] : []),
     ...some("Cause", cause === NONE ? [] : [cause]),
     ...some("Effects", group.flatMap((one) => run.effects(one))),
     ...some("Affected messages", run.affectedBy(event)),

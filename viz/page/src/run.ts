@@ -121,6 +121,11 @@ export class Run {
     return this.partitions.get(fault);
   }
 
+  /** Returns whether the node of an event is down after it. */
+  isAtDownNode(event: number): boolean {
+    return this.intervals.some((it) => it.down && it.node === this.node[event] && it.from <= event && event < it.to);
+  }
+
   /** Returns the fault interval that starts at this event, if any. */
   intervalFrom(event: number): FaultInterval | undefined {
     return this.intervals.find((interval) => interval.from === event);
@@ -187,6 +192,15 @@ export class Run {
     const all = [];
     for (let i = this.firstSend[event]; i < this.count && this.firstSend[i] === this.firstSend[event]; i++) all.push(i);
     return all;
+  }
+
+  /** Returns the event that sent the message of this event to another node, or `NONE`. Of a multicast, it is the first such send. */
+  sendOf(event: number): number {
+    if (event === NONE || this.peer[event] === NONE) return NONE;
+    let send = event;
+    while (send !== NONE && this.kind[send] !== this.send) send = this.cause[send];
+    if (send === NONE || this.msg[send] !== this.msg[event]) return NONE;
+    return (send === event ? this.group(send) : [send]).find((it) => it >= send && this.peer[it] !== this.node[it]) ?? NONE;
   }
 
   /** Returns the causal chain that ends at an event, oldest first. */

@@ -16,6 +16,29 @@ export interface Flight {
 /** A summary with the index of the event and the time from which it holds. */
 export type Change = StateSummary & { event: number; at: number };
 
+/** A node or a message that the user has clicked. */
+export interface Picked {
+  run: Run;
+  node: number;
+  /** The event that sent the message, or `NONE` for a node. */
+  send: number;
+  /** The last event before the time at which an action would apply, and that time in nanoseconds. */
+  event: number;
+  time: number;
+  /** The position of the click in the window. `isKeyboard` means that the actions need the focus. */
+  anchor: { x: number; y: number; isKeyboard?: boolean };
+  hideLane?(): void;
+}
+
+const timelines = new WeakMap<Run, Timeline>();
+
+/** Returns the timeline of a run. It is built on first use. */
+export function timelineOf(run: Run): Timeline {
+  const timeline = timelines.get(run) ?? new Timeline(run);
+  timelines.set(run, timeline);
+  return timeline;
+}
+
 /** The data of a run's animation. */
 export class Timeline {
   readonly flights: Flight[] = [];

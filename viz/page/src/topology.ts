@@ -55,8 +55,8 @@ export function phaseColor({ phases }: Timeline, palette: Palette, phase = ""): 
 export function drawFrame(surface: Surface, timeline: Timeline, positions: Point[], event: number, time: number): Target[] {
   const [{ ctx, width, height, palette }, { run }] = [surface, timeline];
   const isLabeled = run.nodes <= LABELED_NODES_MAX;
-  const radius = isLabeled ? 15 : Math.max(1, Math.min(9, height / 4 / Math.sqrt(run.nodes)));
-  const [rx, ry] = [Math.min(width / 2 - (isLabeled ? 64 : 14), height), height / 2 - (isLabeled ? 54 : 14)];
+  const radius = isLabeled ? Math.min(22, Math.max(15, Math.min(width, height) / 24)) : Math.max(1, Math.min(9, height / 4 / Math.sqrt(run.nodes)));
+  const [rx, ry] = [Math.min(width / 2 - (isLabeled ? 64 : 14), height), height / 2 - (isLabeled ? radius + 58 : 14)];
   const points = positions.map(([x, y]): Point => [width / 2 + x * rx, height / 2 + y * ry]);
   const faults = run.intervals.filter(({ from, to }) => from <= event && event < to);
   ctx.textAlign = "center";
@@ -77,10 +77,27 @@ export function drawFrame(surface: Surface, timeline: Timeline, positions: Point
     ctx.fillText(nodeName(node), x, y);
     const state = down.has(node) ? "down" : run.metadata.summaries && summary?.phase;
     const lines = [[run.metadata.roles?.[node], state].filter(Boolean).join(", "), summary?.detail ?? ""].filter(Boolean);
-    const top = y < height / 2 - 1 ? y - radius + 3 - 14 * lines.length : y + radius + 12;
+    const items = (summary?.items ?? []).slice(width < 600 ? -3 : 0);
+    const top = y < height / 2 - 1 ? y - radius + 3 - 14 * lines.length - (items.length > 0 ? 20 : 0) : y + radius + 12;
+    drawItems(surface, items, [x, top + 14 * lines.length + 3]);
     lines.forEach((line, index) => drawLabel(surface, line, [x, top + 14 * index], palette.text));
   });
   return [...points.map((point, index): Target => ({ kind: "node", index, point })), ...messages];
+}
+
+/** Draws the list of a summary as a centered row of boxes. */
+function drawItems({ ctx, width, palette }: Surface, items: string[], [x, y]: Point): void {
+  const widths = items.map((it) => ctx.measureText(it).width + 8);
+  const total = widths.reduce((sum, it) => sum + it, 0);
+  let left = Math.max(1, Math.min(width - total - 1, x - total / 2));
+  items.forEach((item, index) => {
+    [ctx.fillStyle, ctx.strokeStyle, ctx.lineWidth] = [palette.paper, palette.faint, 1];
+    ctx.fillRect(left, y - 9, widths[index], 18);
+    ctx.strokeRect(left, y - 9, widths[index], 18);
+    ctx.fillStyle = palette.text;
+    ctx.fillText(item, left + widths[index] / 2, y);
+    left += widths[index];
+  });
 }
 
 /** Draws the links that a partition cuts. */

@@ -8,8 +8,11 @@ import { LOCAL_KINDS, NONE, type Run } from "./run.ts";
 
 /** Runs with more events than this start with non-highlighted events collapsed. */
 const COLLAPSE_THRESHOLD = 60;
+/** Runs with at most this many events start with taller rows. */
+const SHORT_RUN_EVENTS = 16;
+
 /** Row height at each zoom level, in pixels. */
-export const ZOOM = [2, 4, 8, 16, 24, 32];
+export const ZOOM = [2, 4, 8, 16, 24, 36];
 
 /** Display options for a run. */
 export interface View {
@@ -36,8 +39,8 @@ export function initialView(run: Run, runIndex: number): View {
   // Prefer nodes with highlighted events, then nodes named in the violation.
   const preferred = [...(highlights ? highlightedNodes(run, highlights) : []), ...(assertion?.violation?.nodes ?? [])];
   return {
-    run: runIndex, selected: NONE, highlight: "direct", assertion: assertionIndex, only: highlights !== null && run.count > COLLAPSE_THRESHOLD, axis: "time", text: "",
-    hidden: LOCAL_KINDS, nodes: initialNodes(run, preferred), zoom: ZOOM.indexOf(24),
+    run: runIndex, selected: NONE, highlight: "direct", assertion: assertionIndex, only: highlights !== null && run.count > COLLAPSE_THRESHOLD, axis: "order", text: "",
+    hidden: LOCAL_KINDS, nodes: initialNodes(run, preferred), zoom: ZOOM.indexOf(run.count <= SHORT_RUN_EVENTS ? 36 : 24),
   };
 }
 
@@ -74,7 +77,7 @@ export function fromLink(run: Run, link: Partial<Link>, initial: View): View {
     highlight: (["direct", "chain", "past", "future"] as const).find((mode) => mode === link.highlight) ?? initial.highlight,
     assertion: link.assertion ?? initial.assertion,
     only: link.only ?? initial.only,
-    axis: link.axis === "order" ? "order" : initial.axis,
+    axis: link.axis === "time" ? "time" : initial.axis,
     text: link.text ?? "",
     nodes: link.nodes === undefined ? initial.nodes : parseNodes(link.nodes, run.nodes),
     hidden: link.hidden === undefined ? initial.hidden : link.hidden.split(" ").filter(Boolean),

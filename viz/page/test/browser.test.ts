@@ -138,7 +138,7 @@ test("warns about a link to a missing event", { skip }, async () => {
 test("messages to hidden lanes remain visible", { skip }, async () => {
   const tab = await open("lanes", [data({ nodes: 3 }, LINES, [{ id: "faults[0]", description: "crash" }])]);
   await tab.click(".names button:text('n1')");
-  assert.deepEqual(await tab.locator(".names > *").allInnerTexts(), ["n0", "n2", "+1"]);
+  assert.deepEqual(await tab.locator(".names > :not(.unit)").allInnerTexts(), ["n0", "n2", "+1"]);
   // The receive event has no row, but its arrow is still drawn.
   assert.equal(await tab.locator("#event-5").count(), 0);
   const blue = await tab.evaluate(() => {
@@ -155,13 +155,13 @@ test("the event card shows state changes and property statuses", { skip }, async
   const tab = await open("states", [data(RESULT, LINES, [], {
     status_changes: [{ event: 0, assertion, status: "not_exercised" }, { event: 5, assertion, status: "pending" }],
     states: [
-      { event: 0, node: 1, steps: [[0, 0, ["Eager {", "    next: 0,", "}"]]] },
-      { event: 5, node: 1, steps: [[1, 1, [`    next: ${HOSTILE},`]]] },
+      { event: 0, node: 1, steps: [[0, 0, ["Eager { first: 0", "next: 0", "last: 0 }"]]] },
+      { event: 5, node: 1, steps: [[1, 1, [`next: ${JSON.stringify(HOSTILE)}`]]] },
     ],
   })]);
   await tab.click("#event-6");
   assert.match(await tab.innerText(".statuses"), /agreement pending/);
-  assert.ok((await tab.locator("#event ins").allInnerTexts()).some((line) => line.trim() === `next: ${HOSTILE}`));
+  assert.ok((await tab.locator("#event ins").allInnerTexts()).some((line) => line.includes(`next: ${JSON.stringify(HOSTILE)}`)));
   assert.equal(await tab.locator("img").count(), 0);
   await tab.click(".statuses button");
   assert.match(await tab.innerText("#event h2"), /Event 5/);
@@ -204,10 +204,11 @@ test("shows two runs side by side and marks their divergence", { skip }, async (
   await tab.close();
 });
 
-test("draws metric charts on the overview's axis", { skip }, async () => {
+test("draws metric charts", { skip }, async () => {
   const metrics = [{ name: "p99(call_latency)", unit: "ns", points: [[MS, 2 * MS], [2 * MS, null], [3 * MS, 5 * MS]] as [number, number | null][] }];
   const tab = await open("metrics", [data(RESULT, LINES, [], { metrics })]);
-  assert.match(await tab.innerText(".chart"), /p99\(call_latency\) max 5 ms/);
+  await tab.click("#charts-tab");
+  assert.match(await tab.innerText(".chart"), /p99\(call_latency\) 0 to 5 ms/);
   const { width = 0 } = await tab.locator(".chart canvas").boundingBox() ?? {};
   await tab.hover(".chart canvas", { position: { x: width / 4, y: 9 } });
   assert.match(await tab.innerText(".chart"), /2 ms at 1 ms/);
@@ -217,13 +218,13 @@ test("draws metric charts on the overview's axis", { skip }, async () => {
 
 test("typing in the toolbar does not trigger shortcuts", { skip }, async () => {
   const tab = await open("tools", [data(RESULT, LINES)]);
+  await tab.click("#tools summary");
   await tab.fill("#nodes", "");
   await tab.type("#nodes", "0-1, 2 to");
-  assert.equal(await tab.getAttribute("#time", "aria-pressed"), "true");
+  assert.equal(await tab.getAttribute("#order", "aria-pressed"), "true");
   await tab.fill("#nodes", "0-1");
   await tab.keyboard.press("Enter");
-  assert.deepEqual(await tab.locator(".names > *").allInnerTexts(), ["n0", "n1", "+1"]);
-  await tab.click("text=Event types");
+  assert.deepEqual(await tab.locator(".names > :not(.unit)").allInnerTexts(), ["n0", "n1", "+1"]);
   await tab.click("#kinds >> text=timer");
   assert.equal(await tab.isChecked("#kinds [name=timer]"), true);
   await tab.close();
@@ -266,7 +267,6 @@ test("loads and scrolls 100,000 events quickly", { skip }, async (context) => {
 test("animates with the keyboard, and follows the selection", { skip }, async () => {
   const tab = await open("animation", [data(RESULT, LINES, [], { summaries: [[5, 1, { phase: HOSTILE, detail: "term 1" }, 3 * MS]] })]);
   const picture = () => tab.locator("#topology").evaluate((canvas: HTMLCanvasElement) => canvas.toDataURL());
-  await tab.keyboard.press("a");
   assert.ok(await tab.isHidden("#animation"));
   await tab.keyboard.press("a");
   assert.ok((await tab.innerText("#legend")).includes(HOSTILE));
@@ -287,7 +287,7 @@ test("animates with the keyboard, and follows the selection", { skip }, async ()
 test("states that an excerpt is incomplete, and plays only its window", { skip }, async () => {
   const tab = await open("excerpt", [data(RESULT, LINES, [], { window: [MS, 3 * MS] })]);
   assert.match(await tab.innerText("#extent"), /only the events from 1 ?ms to 3 ?ms/);
-  await tab.click("#animate");
+  await tab.click("#animation-tab");
   await tab.press("#slider", "End");
   assert.equal(await tab.innerText("#clock"), "3.000 ms");
   await tab.close();

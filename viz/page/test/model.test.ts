@@ -117,7 +117,9 @@ test("reconstructs a state from its diffs", () => {
     { event: 1, node: 0, steps: [[1, 1, ["x"]], [1, 0, ["d"]]] },
   ];
   const example = new Run(unpack(data({}, EVENTS, [], { states })));
-  assert.deepEqual(historyOf(example).stateAt(0), { before: "a\nb\nc", after: "a\nx\nc\nd" });
+  assert.deepEqual(historyOf(example).stateAt(0), { before: "a, b, c", after: "a, x, c, d" });
+  const truncated = new Run(unpack(data({}, EVENTS, [], { states, states_end: 2 })));
+  assert.ok(historyOf(truncated).stateAt(0) && !historyOf(truncated).stateAt(1), "no old state stands in for a missing one");
 });
 
 test("highlights both nodes in a mutual exclusion violation", () => {

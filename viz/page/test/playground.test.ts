@@ -55,11 +55,12 @@ function testOn(serve: () => Promise<Host>, name: string, body: (tab: Page) => P
   test(name, { skip }, async (context) => {
     const [host, browser] = [await serve(), await chromium.launch({ executablePath: process.env.CHROMIUM ?? "/usr/bin/chromium", args: ["--disable-gpu"] })];
     context.after(() => browser.close().then(host.stop));
-    const [tab, errors] = [await browser.newPage({ viewport: { width: 1440, height: 900 } }), [] as string[]];
+    const [tab, errors] = [await browser.newPage({ viewport: { width: 1700, height: 900 } }), [] as string[]];
     tab.setDefaultTimeout(120_000);
     tab.on("pageerror", (error) => errors.push(String(error)));
     tab.on("request", (request) => request.url().includes(new URL(host.url).origin) || errors.push(request.url()));
     await rerun(tab, () => tab.goto(host.url));
+    await tab.click("#toggle-source");
     await body(tab);
     assert.deepEqual(errors, []);
   });
@@ -77,13 +78,15 @@ testBoth("breaks a multicast, fixes it and compares the costs, with a keyboard",
       await tab.keyboard.press("Tab");
     }
   };
+  await tabTo(".names button");
+  await tab.keyboard.press("Enter");
   await tabTo("#crash-after");
   await rerun(tab, () => tab.keyboard.press("Enter"));
   assert.match(await tab.innerText(".violation"), /agreement[^]*node 0 crashed/);
   await tabTo("[name=Protocol]");
   await rerun(tab, () => tab.keyboard.press("E"));
   assert.match(await tab.innerText("#summary"), /EagerMulticast[^]*Passed/);
-  await tabTo("#plot");
+  await tabTo("#charts-tab");
   await tab.keyboard.press("Enter");
   const chart = decodeURIComponent(await tab.getAttribute("#chart img", "src") ?? "");
   for (const text of ["BestEffortMulticast", "EagerMulticast", "per request"]) assert.ok(chart.includes(text), text);
@@ -103,7 +106,7 @@ testBoth("reruns after a change of the scenario, a parameter, the seed or the te
 
 testBoth("a plot waits for an edit, and a link keeps the draft", async (tab) => {
   await tab.fill("[name=n]", "9");
-  await tab.click("#plot");
+  await tab.click("#charts-tab");
   await tab.waitForSelector("#chart img");
   assert.match(await tab.textContent("#summary") ?? "", /9 nodes/);
   await visit(tab, "#scenario=push");
@@ -118,6 +121,8 @@ testBoth("offers diagnostics, completion and help", async (tab) => {
   await type(tab, STARTER.replace("latency", "/* 🌩 */ latenci"));
   await sees(tab, "#problems", /latenci[^]*latency/);
   assert.equal(await tab.innerText(".cm-lintRange-error"), "latenci");
+  await click(tab, "#problems .copy");
+  assert.match(await textOf(tab), /🌩 \*\/ latency/);
   await type(tab, "Scenario(protocol: Eag");
   await tab.keyboard.press("e");
   await sees(tab, ".cm-tooltip-autocomplete", /EagerMulticast/);
@@ -125,6 +130,7 @@ testBoth("offers diagnostics, completion and help", async (tab) => {
 
 testBoth("plays, steps, and shows the roles and the state of nodes", async (tab) => {
   await visit(tab, "#scenario=raft");
+  await tab.click("#animation-tab");
   assert.match(await tab.innerText("#legend"), /follower[^]*candidate[^]*leader/);
   await tab.click("#play");
   await sees(tab, "#clock", /^[1-9]/);
@@ -137,10 +143,11 @@ testBoth("plays, steps, and shows the roles and the state of nodes", async (tab)
 testBoth("each action is an edit that can be reproduced, shared and undone", async (tab) => {
   await visit(tab, link(STARTER.replace("Assumed(Reliable)", "Reliable")));
   const actions = Object.entries({
-    "#drop": /late: \["0->1 .*lost"\]/, "#delay": /late: .*10ms/, "#request": /Multicast.*Multicast/, "#crash": /Crash\(node: 0/, "#cut": /Partition/,
+    "#drop": /late: \["0->\d .*lost"\]/, "#delay": /late: .*0ms/, "#request": /Multicast.*Multicast/, "#crash": /Crash\(node: 0/, "#cut": /Partition/,
   });
   const [text, fingerprint] = [await textOf(tab), await fingerprintOf(tab)];
   for (const [button, edit] of actions) {
+    await tab.click(["#drop", "#delay"].includes(button) ? ".line.send .description" : ".names button");
     await click(tab, button);
     assert.match(await textOf(tab), edit);
     assert.notEqual(await fingerprintOf(tab), fingerprint);
@@ -148,12 +155,27 @@ testBoth("each action is an edit that can be reproduced, shared and undone", asy
     await click(tab, "#undo");
     assert.deepEqual([await textOf(tab), await fingerprintOf(tab)], [text, fingerprint]);
   }
-  for (const button of ["#cut", "#cut:has-text('Heal')", "#crash", "#crash:has-text('Restart')"]) await click(tab, button);
+  for (const button of ["#cut", "#heal", "#crash", "#restart"]) await tab.click(".names button").then(() => click(tab, button));
   assert.match(await textOf(tab), /Partition.*for.*Crash.*for/);
   const shared = await fingerprintOf(tab);
   await tab.evaluate(() => localStorage.clear());
   await rerun(tab, () => tab.reload());
   assert.equal(await fingerprintOf(tab), shared);
+});
+
+testBoth("the first screen is calm, and a disabled action states its reason", async (tab) => {
+  await tab.setViewportSize({ width: 1366, height: 657 });
+  await rerun(tab, () => tab.reload());
+  await tab.click(".line.send .description");
+  assert.ok(await tab.isDisabled("#drop"));
+  assert.match(await tab.innerText("#actions"), /links: Reliable/);
+  for (const name of ["raft", "checkout"]) {
+    await visit(tab, `#scenario=${name}`);
+    const rows = await tab.locator(".line").evaluateAll((all) => all.filter((it) => it.getBoundingClientRect().bottom <= innerHeight).length);
+    assert.ok(rows >= 15, `${name}: ${rows} rows`);
+    const controls = await tab.locator(":is(#bar, #stage-bar) :is(button, select, summary):visible").count();
+    assert.ok(controls <= 13, `${name}: ${controls} controls`);
+  }
 });
 
 testBoth("a search opens its minimized failure, shows progress and can be canceled", async (tab) => {
@@ -170,11 +192,13 @@ testBoth("a search opens its minimized failure, shows progress and can be cancel
 
 testBoth("a long run opens at its problem, with metrics and waterfalls", async (tab) => {
   await visit(tab, link(readFileSync(`${root}viz/page/test/cache-outage.ron`, "utf8")));
-  assert.equal(await tab.innerText("#clock"), "25000.000 ms");
+  await tab.click("#charts-tab");
   assert.match(await tab.innerText("#charts"), /success_ratio/);
   const extent = await tab.innerText("#extent");
-  await tab.click("text=Slowest request");
+  await tab.click("#waterfall-tab");
   assert.match(await tab.innerText(".waterfall"), /web[^]*app[^]*db/);
+  await tab.click("#animation-tab");
+  assert.equal(await tab.innerText("#clock"), "25000.000 ms");
   await rerun(tab, () => tab.fill("#slider", "0.05"));
   assert.notEqual(await tab.innerText("#extent"), extent);
 });
@@ -186,6 +210,7 @@ testBoth("an endless run can be canceled, and keeps the text", async (tab) => {
   await tab.click("#cancel");
   await sees(tab, "#status", /Canceled/);
   await tab.goto(tab.url().split("#")[0]);
+  await tab.click("#toggle-source");
   await sees(tab, ".cm-content", /endless/);
   await rerun(tab, () => type(tab, STARTER));
 });
@@ -248,6 +273,7 @@ testOn(serveSite, "library: every variant has its native fingerprint", async (ta
 testOn(serveSite, "site: animates gossip on 1,000 nodes", async (tab) => {
   await visit(tab, "#scenario=push");
   await set(tab, "n", "1000");
+  await tab.click("#animation-tab");
   await tab.click("#play");
   const frames = await tab.evaluate(async () => {
     const times = [];

@@ -47,7 +47,7 @@ pub(crate) struct Decorations {
     pub(crate) right_height: f64,
     /// The height to reserve for a legend below the horizontal axis title.
     pub(crate) bottom_height: f64,
-    /// Notes at the bottom of the image.
+    /// The notes of the caption, in order of importance.
     pub(crate) notes: Vec<String>,
 }
 
@@ -75,11 +75,7 @@ pub(crate) fn draw_decorations<'a, P: Painter>(
         y += LINE_HEIGHT;
     }
     let top = y + 7.0;
-    let notes: Vec<String> = decorations
-        .notes
-        .iter()
-        .flat_map(|note| font::wrap(note, TICK_LABEL_SIZE, inner_width))
-        .collect();
+    let notes = caption(chart, &decorations.notes).0;
     let notes_height = match notes.len() {
         0 => 0.0,
         lines => 6.0 + crate::chart::to_f64(lines) * 15.0,
@@ -105,6 +101,24 @@ pub(crate) fn draw_decorations<'a, P: Painter>(
         bottom,
     };
     Ok((root, frame))
+}
+
+/// Returns at most two lines with as many of the first notes as fit, and the number of those notes.
+pub(super) fn caption(chart: &Chart, notes: &[String]) -> (Vec<String>, usize) {
+    let width = f64::from(chart.size.0.max(240)) - 2.0 * MARGIN;
+    let lines = |shown: usize| {
+        let rest = match notes.len() - shown {
+            0 => String::new(),
+            1 => "(1 more note in the text output)".to_owned(),
+            count => format!("({count} more notes in the text output)"),
+        };
+        font::wrap(format!("{} {rest}", notes[..shown].join(" ")).trim(), TICK_LABEL_SIZE, width)
+    };
+    (0..=notes.len())
+        .rev()
+        .map(|shown| (lines(shown), shown))
+        .find(|it| it.0.len() <= 2)
+        .unwrap_or_default()
 }
 
 /// Returns the width of the widest label.

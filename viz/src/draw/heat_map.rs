@@ -17,15 +17,8 @@ const COLOR_BAR_GAP: f64 = 18.0;
 
 pub(crate) fn draw<P: Painter>(chart: &Chart, heat_map: &HeatMap, painter: &mut P) -> DrawResult {
     let values = heat_map.values.iter().flatten().flatten().copied();
-    let mapping = AxisMapping::new(&heat_map.value, values.clone(), AxisLimits::Exact);
-    let mut notes = chart.notes.clone();
-    let uncolored_count =
-        values.filter(|value| !is_plottable(heat_map.value.scale, *value)).count();
-    if uncolored_count > 0 && heat_map.value.scale == Scale::Log {
-        notes.push(format!(
-            "{uncolored_count} of the values are not colored: a log scale cannot show zero."
-        ));
-    }
+    let mapping = AxisMapping::new(&heat_map.value, values, AxisLimits::Exact);
+    let notes = notes(chart, heat_map);
     let x = AxisMapping::categorical(&heat_map.columns, &chart.x);
     let y = AxisMapping::categorical(&heat_map.rows, &chart.y);
     let bar_title_width = font::width(&mapping.title, TICK_LABEL_SIZE);
@@ -117,4 +110,18 @@ fn draw_color_bar<P: Painter>(
     let mut plot = frame::plot(root, &bar, (0.0, label_width, 0.0), (x_axis, mapping))?;
     plot.draw_series(steps)?;
     frame::draw_axes(&mut plot, false, true)
+}
+
+/// Returns the notes of a heat map.
+pub(super) fn notes(chart: &Chart, heat_map: &HeatMap) -> Vec<String> {
+    let values = heat_map.values.iter().flatten().flatten().copied();
+    let mut notes = chart.notes.clone();
+    let uncolored_count =
+        values.filter(|value| !is_plottable(heat_map.value.scale, *value)).count();
+    if uncolored_count > 0 && heat_map.value.scale == Scale::Log {
+        notes.push(format!(
+            "{uncolored_count} of the values are not colored: a log scale cannot show zero."
+        ));
+    }
+    notes
 }

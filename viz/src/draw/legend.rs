@@ -101,7 +101,7 @@ impl Legend {
                     if has_markers(shape) {
                         let position =
                             (to_backend_units(x + SWATCH_WIDTH / 2.0), to_backend_units(y));
-                        root.draw(&Marker { series, position })?;
+                        root.draw(&Marker { series, position, scale: 1.0 })?;
                     }
                 }
                 Swatch::Line(color, dash) => line(frame::stroke(1.5, color), dash)?,
@@ -206,6 +206,8 @@ pub(crate) fn has_markers(shape: Shape) -> bool {
 pub(crate) struct Marker<C> {
     pub(crate) series: usize,
     pub(crate) position: C,
+    /// The size relative to a normal marker.
+    pub(crate) scale: f64,
 }
 
 impl<'a, C> PointCollection<'a, C> for &'a Marker<C> {
@@ -228,10 +230,18 @@ impl<C, B: DrawingBackend> Drawable<B> for Marker<C> {
         for (x, y) in positions {
             let corners = marker_shape(self.series);
             if corners.is_empty() {
-                backend.draw_circle((x, y), 400, &style, true)?;
+                backend.draw_circle(
+                    (x, y),
+                    to_backend_units(4.0 * self.scale).unsigned_abs(),
+                    &style,
+                    true,
+                )?;
             } else {
                 let corners = corners.iter().map(|(right, down)| {
-                    (x + to_backend_units(*right), y + to_backend_units(*down))
+                    (
+                        x + to_backend_units(right * self.scale),
+                        y + to_backend_units(down * self.scale),
+                    )
                 });
                 backend.fill_polygon(corners, &style)?;
             }

@@ -25,6 +25,18 @@ type Root<'a, P> = DrawingArea<Backend<'a, P>, Shift>;
 type Plot<'a, P> = ChartContext<'a, Backend<'a, P>, Cartesian2d<AxisMapping, AxisMapping>>;
 type DrawResult<T = ()> = Result<T, DrawingAreaErrorKind<Infallible>>;
 
+impl Chart {
+    /// Returns the notes that do not fit in the two lines of the caption. The caller should show them next to the chart.
+    #[must_use]
+    pub fn omitted_notes(&self) -> Vec<String> {
+        let mut notes = match &self.body {
+            Body::Series(all_series) => series::notes(self, all_series),
+            Body::HeatMap(heat) => heat_map::notes(self, heat),
+        };
+        notes.split_off(frame::caption(self, &notes).1)
+    }
+}
+
 /// Draws a chart.
 fn draw<P: Painter>(chart: &Chart, painter: &mut P) {
     let result = match &chart.body {

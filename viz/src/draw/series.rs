@@ -1,8 +1,6 @@
 //! Lines, points, steps and curves.
 
-use plotters::prelude::{
-    Color, EmptyElement, LineSeries, PathElement, PointSeries, Polygon, ShapeStyle,
-};
+use plotters::prelude::{Color, EmptyElement, LineSeries, PathElement, Polygon, ShapeStyle};
 use plotters::style::text_anchor::HPos;
 
 use super::axis_mapping::{AxisLimits, AxisMapping, is_plottable};
@@ -20,19 +18,15 @@ pub(crate) fn draw<P: Painter>(
 ) -> DrawResult {
     let (x, y) = axis_mappings(chart, all_series);
     let legend = Legend::new(all_series, f64::from(chart.size.0));
-    let mut notes = chart.notes.clone();
-    notes.extend(omission_notes(chart, all_series, &x, &y));
+
     let needs_offset = has_overlapping_error_bars(chart, all_series);
-    if needs_offset {
-        notes.push(format!("Points with the same {} are offset horizontally.", chart.x.label));
-    }
     let decorations = Decorations {
         y_title: y.title.clone(),
         left_width: frame::max_label_width(&y.ticks),
         right_width: legend.right_width(),
         right_height: legend.right_height(),
         bottom_height: legend.bottom_height(),
-        notes,
+        notes: notes(chart, all_series),
     };
     let (root, frame) = frame::draw_decorations(chart, &decorations, painter)?;
     let space = (decorations.left_width + 10.0, 0.0, X_AXIS_HEIGHT);
@@ -54,10 +48,10 @@ pub(crate) fn draw<P: Painter>(
         renderer.draw_shade(shade)?;
     }
     for (index, series) in all_series.iter().enumerate() {
-        renderer.draw_theory_and_fit(index, series)?;
+        renderer.draw_series(index, series, &all_series[index + 1..])?;
     }
     for (index, series) in all_series.iter().enumerate() {
-        renderer.draw_series(index, series)?;
+        renderer.draw_theory_and_fit(index, series)?;
     }
     if all_series.iter().all(|series| series.points.is_empty()) {
         let middle =
@@ -66,6 +60,17 @@ pub(crate) fn draw<P: Painter>(
         frame::draw_text(&root, middle, HPos::Center, frame::LABEL_SIZE, ColorRole::Muted, label)?;
     }
     legend.draw(&root, &frame)
+}
+
+/// Returns the notes of a chart in order of importance.
+pub(super) fn notes(chart: &Chart, all_series: &[Series]) -> Vec<String> {
+    let (x, y) = axis_mappings(chart, all_series);
+    let mut notes = omission_notes(chart, all_series, &x, &y);
+    notes.extend_from_slice(&chart.notes);
+    if has_overlapping_error_bars(chart, all_series) {
+        notes.push(format!("Points with the same {} are offset horizontally.", chart.x.label));
+    }
+    notes
 }
 
 /// Returns whether the series should be shifted horizontally so that their error bars do not overlap. Returns `false`
@@ -237,11 +242,30 @@ impl<P: Painter> SeriesRenderer<'_, P> {
         Ok(())
     }
 
-    fn draw_series(&mut self, index: usize, series: &Series) -> DrawResult {
-        let (style, dash) = legend::stroke(index, series.shape);
+    /// Returns the number of the series after `index` that have a point on top of `position`.
+    fn covering_series(&self, index: usize, position: DataPoint, later: &[Series]) -> usize {
+        let (x, y) = self.plot.backend_coord(&position);
+        let covers = |(index, series): &(usize, &Series)| {
+            let positions = series.points.iter().filter_map(|point| self.position(*index, point));
+            positions
+                .map(|it| self.plot.backend_coord(&it))
+                .any(|(u, v)| (x - u).abs().max((y - v).abs()) < to_backend_units(3.0))
+        };
+        (index + 1..).zip(later).filter(covers).count()
+    }
+
+    /// Draws a series. Where the `later` series will cover it, its markers are larger and its line is wider.
+    fn draw_series(&mut self, index: usize, series: &Series, later: &[Series]) -> DrawResult {
+        let (mut style, dash) = legend::stroke(index, series.shape);
         let points = &series.points;
         let positions: Vec<Option<DataPoint>> =
             points.iter().map(|point| self.position(index, point)).collect();
+        let marked = positions.iter().flatten().filter(|_| legend::has_markers(series.shape));
+        let markers: Vec<(DataPoint, usize)> =
+            marked.map(|it| (*it, self.covering_series(index, *it, later).min(4))).collect();
+        let covered_segments = markers.windows(2).map(|ends| ends[0].1.min(ends[1].1));
+        style.stroke_width +=
+            to_backend_units(2.5 * to_f64(covered_segments.max().unwrap_or(0))).unsigned_abs();
         match series.shape {
             Shape::Line if legend::is_connected(series) => {
                 self.draw_segments(positions.clone(), style, dash)?;
@@ -263,9 +287,12 @@ impl<P: Painter> SeriesRenderer<'_, P> {
             for point in points.iter().filter(|point| point.has_interval()) {
                 self.draw_error_bar(index, point)?;
             }
-            let make_marker = |position, _, _| Marker { series: index, position };
-            let positions = positions.into_iter().flatten();
-            self.plot.draw_series(PointSeries::of_element(positions, 0, style, &make_marker))?;
+            let marker = |(position, covering)| Marker {
+                series: index,
+                position,
+                scale: 1.0 + 0.75 * to_f64(covering),
+            };
+            self.plot.draw_series(markers.into_iter().map(marker))?;
         }
         Ok(())
     }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use stats::Mean;
 
-use super::columns::Quantity;
+use super::columns::{BACKGROUND_SENDS, Quantity};
 use super::layout::{Case, Named, SeriesBy, entry, layout};
 use super::{Results, ResultsError, curves, notes};
 use crate::chart::{Axis, Chart, Curve, HeatMap, Point, Scale, Series, Shape, Unit};
@@ -23,7 +23,7 @@ pub struct ChartSpec<'a> {
     pub by: Option<&'a str>,
     /// The scales of the two axes. Default: logarithmic if `x` is close to a geometric progression.
     pub scales: Option<[Scale; 2]>,
-    /// Whether to fit a power law even if an axis is linear.
+    /// Whether to fit a power law.
     pub fit: bool,
 }
 
@@ -73,7 +73,7 @@ pub struct Comparison {
     pub notes: Vec<String>,
 }
 
-/// Returns the panels of a chart of one or more sweeps.
+/// Returns the panels of a chart of one or more sweeps. The default chart also shows any background traffic.
 ///
 /// # Errors
 /// Fails if a name in `spec` is unknown, if the metric was not measured, if `x` is not numeric, or if the chart would
@@ -85,6 +85,16 @@ pub fn charts(sweeps: &[Results], spec: &ChartSpec<'_>) -> Result<Vec<Chart>, Re
         ChartKind::Cdf => plot.distributions()?,
         ChartKind::HeatMap(parameter) => plot.heat_maps(parameter)?,
     };
+    let has_background =
+        |it: &Results| it.has_nonzero(BACKGROUND_SENDS) && it.has_nonzero("requests");
+    if spec.y.is_none() && spec.kind == ChartKind::Means && sweeps.iter().any(has_background) {
+        // Most protocols have none, and a logarithmic axis cannot show zero.
+        let scales = charts.first().map(|it| [it.x.scale, Scale::Linear]);
+        charts.extend(
+            Plot::new(sweeps, &ChartSpec { y: Some(BACKGROUND_SENDS), scales, ..*spec })?
+                .means()?,
+        );
+    }
     for chart in &mut charts {
         if let [sweep] = sweeps {
             chart.title = format!("{}: {}", sweep.info.scenario, chart.title);
@@ -204,7 +214,7 @@ impl<'a> Plot<'a> {
                 .map(|((name, points), label)| series_of_means(name, points, label, is_log_log))
                 .collect();
             let mut notes = panel.notes;
-            if self.spec.fit || is_log_log && self.x.is_parameter {
+            if self.spec.fit {
                 notes.extend(
                     all.iter_mut()
                         .filter_map(|it| curves::add_fit(it, &self.x.label, &self.y.unit)),

@@ -5,6 +5,8 @@ use crate::chart::{Axis, Scale, Unit};
 
 /// The column that is 1 for a run that passed and 0 for any other run.
 pub(super) const PASSED: &str = "passed";
+/// The column of the messages that a protocol also sends without requests.
+pub(super) const BACKGROUND_SENDS: &str = "background_sends";
 
 /// A parameter or a metric in the results of one sweep.
 #[derive(Clone, Debug)]

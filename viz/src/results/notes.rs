@@ -1,24 +1,15 @@
 //! The notes below a chart, which state the conditions of each series.
 
+use super::columns::BACKGROUND_SENDS;
 use super::layout::{Case, Named, entry, is_cut_short, number};
 use crate::number::format_significant;
 use engine::sim::StopReason;
 
-/// Describes the workload, the link overhead and the incomplete runs of a panel. `metric` is the plotted column.
+/// Describes the incomplete runs of a panel and the messages that the metric counts, in order of importance. `metric` is
+/// the plotted column.
 pub(super) fn conditions(series: &Named<Vec<Case<'_>>>, metric: &str) -> Vec<String> {
     let mut notes = Vec::new();
-    let requests = describe_each(series, |cases| {
-        range(cases.iter().flat_map(|it| it.numbers("requests")), "")
-    });
-    notes.extend(requests.map(|text| format!("Requests per run: {text}.")));
-    let inclusion = match metric {
-        "messages_per_request" | "sends" => ", not included",
-        "messages" | "bytes" => ", included",
-        _ => "",
-    };
-    let overhead = describe_each(series, link_overhead);
-    notes.extend(overhead.map(|text| format!("Link overhead{inclusion}: {text}.")));
-
+    let counts_messages = ["messages_per_request", "sends", "messages", "bytes"].contains(&metric);
     let count = |cases: &[Case<'_>], column: &str, is_counted: &dyn Fn(&str) -> bool| {
         let cells = cases.iter().flat_map(|case| case.cells(column));
         let runs: usize = cases.iter().map(|case| case.rows.len()).sum();
@@ -42,7 +33,10 @@ pub(super) fn conditions(series: &Named<Vec<Case<'_>>>, metric: &str) -> Vec<Str
         "unfinished",
         &is_positive,
     );
-    if !inclusion.is_empty() {
+    let cases: Vec<&Case<'_>> = series.iter().flat_map(|(_, cases)| cases).collect();
+    let has_background =
+        cases.iter().any(|it| it.numbers(BACKGROUND_SENDS).iter().any(|sends| *sends > 0.0));
+    if counts_messages && !(metric == "messages_per_request" && has_background) {
         note_runs(
             "that reached the time limit (their counts depend on that limit)",
             "stop_reason",
@@ -50,12 +44,33 @@ pub(super) fn conditions(series: &Named<Vec<Case<'_>>>, metric: &str) -> Vec<Str
         );
     }
     note_runs("without a value, which are omitted", metric, &str::is_empty);
+    let inclusion = if ["messages", "bytes"].contains(&metric) { "Includes" } else { "Excludes" };
+    notes.extend(
+        link_overhead(&cases)
+            .filter(|_| counts_messages)
+            .map(|text| format!("{inclusion} link overhead ({text}).")),
+    );
+    match metric {
+        "messages_per_request" if has_background => {
+            notes.push("Excludes background traffic, such as heartbeats.".to_owned())
+        }
+        "messages_per_request" => (),
+        BACKGROUND_SENDS => notes.push(
+            "Heartbeats and other messages that the protocol also sends without requests."
+                .to_owned(),
+        ),
+        _ if counts_messages => {
+            let requests = range(cases.iter().flat_map(|it| it.numbers("requests")), "");
+            notes.extend(requests.map(|text| format!("Requests per run: {text}.")));
+        }
+        _ => (),
+    }
     notes
 }
 
 /// Describes the messages that the links add, as a percentage of those of the protocol.
-fn link_overhead(cases: &[Case<'_>]) -> Option<String> {
-    let percent = |case: &Case<'_>| {
+fn link_overhead(cases: &[&Case<'_>]) -> Option<String> {
+    let percent = |case: &&Case<'_>| {
         let [messages, sends] =
             ["messages", "sends"].map(|it| case.numbers(it).iter().sum::<f64>());
         (sends > 0.0).then(|| 100.0 * (messages - sends) / sends)
@@ -65,7 +80,8 @@ fn link_overhead(cases: &[Case<'_>]) -> Option<String> {
         entry(&mut links, case.cell("links").to_owned());
     }
     let links: Vec<String> = links.into_iter().map(|(name, ())| name).collect();
-    let percent = range(cases.iter().filter_map(percent), "%")?;
+    let percent = range(cases.iter().filter_map(percent), "%")
+        .filter(|_| cases.iter().filter_map(percent).any(|it| it != 0.0))?;
     Some(format!("{percent} on {} links", links.join(" or ")))
 }
 

@@ -110,7 +110,6 @@ impl fmt::Display for MicroOp {
 #[derive(macros::Settings)]
 pub enum OperationArguments {
     /// Broadcast a message, or add it to the set.
-    #[setting(shorthand)]
     Broadcast {
         /// Value. Repetitions count up from it.
         #[setting(default = 0)]
@@ -119,7 +118,6 @@ pub enum OperationArguments {
     /// Read the messages, the set or the counter.
     Read,
     /// Request a copy of the payload.
-    #[setting(shorthand)]
     Echo {
         /// Value. Repetitions count up from it.
         #[setting(default = 0)]
@@ -128,7 +126,6 @@ pub enum OperationArguments {
     /// Request a unique ID.
     Generate,
     /// Add to the counter.
-    #[setting(shorthand)]
     Add {
         /// Amount to add. Repetitions add at most this much.
         #[setting(default = 1)]
@@ -205,7 +202,6 @@ pub enum OperationArguments {
         keys: u64,
     },
     /// Issue a random operation of a workload.
-    #[setting(shorthand)]
     Random {
         /// The protocol's workload.
         workload: Workload,
@@ -222,7 +218,6 @@ pub enum OperationArguments {
     /// Read the next keys or messages. With `clients`, it is repeated until the node has read all of them.
     FinalRead,
     /// Execute a transaction.
-    #[setting(shorthand)]
     Txn {
         /// Reads and writes, such as `r1 w2=7`. A write appends in `TxnListAppend`. Default: generated.
         #[setting(default = "", from = String, map = parse_steps(&steps, reader))]

@@ -16,12 +16,12 @@ const SCENARIO: &str = r#"Scenario(
     name: "kept",
     nodes: 3,
     protocol: PartitionedLog(
-        partitions: 2, commit: WithResult, session: "600ms", retry: "200ms", in_flight: 1, processing: Fixed("2ms"),
+        partitions: 2, commit: WithResult, session: "600ms", retry_every: "200ms", in_flight: 1, processing: Fixed("2ms"),
         batching: (messages: 10, linger: "5ms"),
     ),
     workload: [
-        (every: "130ms", from: "1ms", until: "1h", node: 2, do: Publish(key: "ann")),
-        (every: "170ms", from: "1ms", until: "1h", node: 2, do: Publish(key: "eve")),
+        (every: "130ms", at: "1ms", until: "1h", node: 2, do: Publish(key: "ann")),
+        (every: "170ms", at: "1ms", until: "1h", node: 2, do: Publish(key: "eve")),
     ],
     expect: [
         "eventually no_lost_message within 1h",

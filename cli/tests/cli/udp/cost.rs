@@ -23,7 +23,7 @@ fn without_faults(protocol: &str) -> Vec<&'static str> {
         "LoggedLink" => Some(r#"links=Logged(rto: "60s")"#),
         "FifoLink" => Some(r#"links=Fifo(rto: "60s")"#),
         "AuthenticatedLink" => Some(r#"links=Authenticated(rto: "60s")"#),
-        "Queue" | "PartitionedLog" | "Topics" => Some(r#"protocol.retry="60s""#),
+        "Queue" | "PartitionedLog" | "Topics" => Some(r#"protocol.retry_every="60s""#),
         _ => None,
     });
     sets
@@ -108,7 +108,7 @@ const AGREEMENT_COSTS: [CostCase; 13] = [
         |n| 2 * (n - 1),
     ),
     (
-        r#"TwoPhaseCommit(timeout: "30s", retry: "30s")"#,
+        r#"TwoPhaseCommit(timeout: "30s", retry_every: "30s")"#,
         "FairLoss",
         r#"(at: "1ms", node: All, do: Propose(Commit))"#,
         |n| 4 * (n - 1),
@@ -175,7 +175,7 @@ fn raft_command_cost_over_udp_matches_formula() {
         let workspace = TestWorkspace::new();
         let text = format!(
             "Scenario(name: \"count\", nodes: {n}, network: (latency: Fixed(\"2ms\")), protocol: Raft(timeout: \"2s\", \
-             timeout_max: \"2s\", heartbeat: \"1900ms\", pre_vote: false), faults: [Drift(node: 1..={}, ppm: -700_000)], \
+             timeout_max: \"2s\", heartbeat_every: \"1900ms\", pre_vote: false), faults: [Drift(node: 1..={}, ppm: -700_000)], \
              workload: [(at: \"3s\", node: 0, do: Append(\"hello\"))], expect: [\"messages > 0\"], \
              stop: (at: \"3600ms\", when: Never))",
             n - 1

@@ -23,8 +23,8 @@ const SCENARIO: &str = r#"Scenario(
     nodes: 3,
     protocol: LoggedLink,
     workload: [
-        (every: "100ms", from: "1ms", until: "1h", node: First(2), do: Send(2, "order")),
-        (every: "500ms", from: "1ms", until: "1h", node: 2, do: Send(0, "news")),
+        (every: "100ms", at: "1ms", until: "1h", node: First(2), do: Send(2, "order")),
+        (every: "500ms", at: "1ms", until: "1h", node: 2, do: Send(0, "news")),
     ],
     expect: [
         "always no_duplication",

@@ -20,12 +20,12 @@ const SCENARIO: &str = r#"Scenario(
     name: "kept",
     nodes: 5,
     protocol: ReplicatedService(
-        servers: 3, timeout: "1s", compact_every: 50, raft: (timeout: "600ms", heartbeat: "100ms"),
+        servers: 3, timeout: "1s", compact_every: 50, raft: (timeout: "600ms", heartbeat_every: "100ms"),
     ),
     workload: [
-        (every: "150ms", from: "1s", until: "1h", node: 3, do: Call(Add)),
-        (every: "200ms", from: "1s", until: "1h", node: 4, do: Call(Read)),
-        (every: "310ms", from: "1s", until: "1h", node: [3, 4], do: Call(Deposit("ann", 1))),
+        (every: "150ms", at: "1s", until: "1h", node: 3, do: Call(Add)),
+        (every: "200ms", at: "1s", until: "1h", node: 4, do: Call(Read)),
+        (every: "310ms", at: "1s", until: "1h", node: [3, 4], do: Call(Deposit("ann", 1))),
     ],
     expect: [
         "always linearizability",

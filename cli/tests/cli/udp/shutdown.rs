@@ -27,7 +27,7 @@ const QUIESCING: &str = r#"Scenario(
     name: "calm",
     nodes: 3,
     protocol: ReliableLink,
-    workload: [(every: "50ms", from: "1ms", until: "60s", node: 0, do: SendToAll("tick"))],
+    workload: [(every: "50ms", at: "1ms", until: "60s", node: 0, do: SendToAll("tick"))],
     expect: ["always no_creation", "always no_duplication", "eventually reliable_delivery within 1h"],
     stop: (at: "60s", when: Never),
 )"#;

@@ -87,7 +87,7 @@ fn look_up(registry: &Registry, reference: &Reference, query: &str) -> Option<St
         registry
             .entries()
             .iter()
-            .find(|entry| entry.info.name == query)
+            .find(|entry| entry.info.name.eq_ignore_ascii_case(query))
             .map(|entry| describe_protocol(entry, reference)),
         explain_properties(registry, query),
         explain_metric(registry, query),

@@ -52,7 +52,7 @@ pub enum PortTemplate {
     Multicast,
     /// A reliable point-to-point link
     Link,
-    /// Uniform consensus
+    /// Uniform consensus, stacked on multicast and a failure detector
     Consensus,
     /// An atomic register
     Register,
@@ -64,7 +64,7 @@ impl PortTemplate {
         match self {
             PortTemplate::Multicast => &["multicast"],
             PortTemplate::Link => &[],
-            PortTemplate::Consensus => &["consensus"],
+            PortTemplate::Consensus => &["consensus", "detectors", "multicast"],
             PortTemplate::Register => &["replication"],
         }
     }

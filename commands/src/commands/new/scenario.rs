@@ -205,7 +205,7 @@ fn sample_option(reference: &Reference, path: &str, option: &str) -> String {
     let option_path = format!("{path}.{option}");
     let required = reference.children(&option_path).filter(|doc| doc.default.is_none());
     let arguments: Vec<String> = required
-        .map(|doc| match doc.positional {
+        .map(|doc| match doc.omits_name {
             true => sample_value(reference, doc),
             false => format!(
                 "{}: {}",

@@ -27,8 +27,8 @@ use crate::saved::trace::load_trace;
 /// Arguments of `stormglass plot`.
 #[derive(Clone, Debug, Args)]
 pub struct PlotArgs {
-    /// Sweep directories or `latest`. Several sweeps share the same axes. `--spread`, `--latency`, `--over-time` and
-    /// `--graph` take run directories instead of sweep directories.
+    /// Scenarios to sweep, sweep directories or `latest`. Several sweeps share the same axes. `--spread`, `--latency`,
+    /// `--over-time` and `--graph` take scenarios or run directories.
     #[arg(required = true, value_name = "RESULTS")]
     pub results: Vec<String>,
     /// Options for the chart of a sweep
@@ -67,6 +67,13 @@ pub struct PlotArgs {
     /// Overwrite a file that Stormglass did not create
     #[arg(long)]
     pub force: bool,
+}
+
+impl PlotArgs {
+    /// Returns whether the arguments are sweeps, and not runs.
+    pub const fn plots_sweeps(&self) -> bool {
+        !(self.spread || self.latency || self.graph) && self.over_time.is_empty()
+    }
 }
 
 /// Draws one chart.

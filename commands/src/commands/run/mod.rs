@@ -7,8 +7,9 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use clap::Args;
-use scenarios::format::Trust;
+use scenarios::format::{TraceLevel, Trust};
 use scenarios::registry::Registry;
+use scenarios::storage::run_directory;
 
 use crate::args::OverrideArgs;
 use crate::build_id::build_id;
@@ -18,7 +19,7 @@ use crate::files;
 use crate::interrupt;
 use crate::output::console::Console;
 use crate::output::terminal::StandardStreams;
-use crate::plan::plan_runs_in_ci;
+use crate::plan::{plan_runs, plan_runs_in_ci};
 use crate::runner::{RunnerArgs, run_all, run_options};
 use crate::saved::bundle::unpack_scenarios;
 use crate::shell::{program_name, shell_quote};
@@ -109,4 +110,36 @@ pub fn run(
         }
     }
     Ok(run_all(out, &runner, &args.overrides, &sources, &planned))
+}
+
+/// Runs a scenario with a trace, prints only its verdict to standard error, and returns the directory of the run.
+pub fn run_for_inspection(
+    out: Console,
+    registry: &Registry,
+    received: Trust,
+    runs_dir: &Path,
+    file: &Path,
+) -> Result<PathBuf, Error> {
+    let (file, overrides) =
+        (files::ScenarioFile::named(registry, received, file), OverrideArgs::default());
+    let (sources, mut planned) = plan_runs(out, registry, &[file], &overrides)?;
+    let scenario = &mut planned[0].scenario;
+    if matches!(scenario.trace, TraceLevel::Off | TraceLevel::Summary) {
+        scenario.trace = TraceLevel::Messages;
+    }
+    let (name, dir) = (scenario.name.clone(), runs_dir.join(run_directory::id(scenario)));
+    let (exit, _) = out.record(true, |out| {
+        run_all(out, &RunnerArgs::with_runs_dir(runs_dir), &overrides, &sources, &planned)
+    });
+    let outcome = match exit {
+        Exit::Success => "no assertion failed",
+        Exit::Inconclusive => "it is inconclusive",
+        _ => "it FAILED",
+    };
+    out.note(format_args!(
+        "ran {name}, and {outcome}; `{} explain {}` prints the report",
+        program_name(),
+        shell_quote(&dir.to_string_lossy())
+    ));
+    Ok(dir)
 }

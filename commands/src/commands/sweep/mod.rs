@@ -27,14 +27,14 @@ use crate::exit::Exit;
 use crate::files::{self, ScenarioFile};
 use crate::interrupt;
 use crate::output::chart::write_charts;
-use crate::output::console::Console;
+use crate::output::console::{ColorChoice, Console};
 use crate::output::progress::Progress;
 use crate::plan;
 use crate::saved::shards::read_shard_files;
 use crate::shell::{program_name, shell_join};
 
 /// Arguments of `stormglass sweep`.
-#[derive(Clone, Debug, Args)]
+#[derive(Clone, Debug, Default, Args)]
 #[command(after_help = "\
 To compare best-effort multicast, eager multicast and gossip:
   stormglass sweep multicast-cost --all-variants --plot cost.svg
@@ -144,6 +144,35 @@ pub fn sweep(
         }
     }
     Ok(exit)
+}
+
+/// Runs the sweep of a scenario and its variants, and returns the directory of the results. If the scenario varies
+/// nothing, the sweep varies the number of nodes.
+pub fn sweep_for_chart(
+    out: Console,
+    registry: &Registry,
+    received: Trust,
+    runs_dir: &Path,
+    file: &Path,
+    metrics: &[String],
+) -> Result<PathBuf, Error> {
+    let mut args = SweepArgs { runs_dir: runs_dir.to_owned(), ..SweepArgs::default() };
+    (args.overrides.all_variants, args.chart.y) = (true, metrics.to_vec());
+    if Sweep::new(out, registry, received, &args, file)?.plan.description.axes.is_empty() {
+        let (_, planned) = plan::plan_runs(
+            Console::new(ColorChoice::Never, true),
+            registry,
+            &[ScenarioFile::named(registry, received, file)],
+            &OverrideArgs::default(),
+        )?;
+        let scenario = &planned[0].scenario;
+        let name = if scenario.params.iter().any(|(name, _)| name == "n") { "n" } else { "nodes" };
+        let sizes = [1, 2, 4, 8].map(|factor| (scenario.nodes * factor).to_string());
+        args.sweep.push(format!("{name}={}", sizes.join(",")));
+    }
+    let sweep = Sweep::new(out, registry, received, &args, file)?;
+    sweep.run()?;
+    Ok(sweep.dir.to_path_buf())
 }
 
 /// Prints the comparison of several completed sweeps, and writes the chart if there is to be one.
@@ -448,6 +477,13 @@ impl<'a> Sweep<'a> {
 
 /// Rejects a parameter that is both set and varied.
 fn check_set_and_varied(args: &SweepArgs) -> Result<(), Error> {
+    if let Some(range) =
+        args.overrides.params.iter().find(|it| it.contains("..") && !it.contains('/'))
+    {
+        return Err(Error::usage(format!(
+            "`-p {range}` sets one value; to vary a parameter, write `-s n=1..=4` or `-s n=4,8,16`"
+        )));
+    }
     let name = |text: &str| text.split('=').next().unwrap_or_default().trim().to_owned();
     let varied: Vec<String> = args.sweep.iter().map(|axis| name(axis)).collect();
     let set_params = args.overrides.params.iter().map(|param| name(param));

@@ -11,10 +11,10 @@ use engine::sim::StopReason;
 use kernel::property::Moment;
 use kernel::time::{SimDuration, SimTime};
 use scenarios::format::Trust;
-use scenarios::format::{Sources, StopWhen};
+use scenarios::format::{Scenario, Sources, StopWhen};
 use scenarios::registry::Registry;
-use scenarios::run::{ProtocolPanic, evaluate_outcome};
-use scenarios::storage::json;
+use scenarios::run::{ProtocolPanic, Run, evaluate_outcome};
+use scenarios::storage::{OutputPath, json};
 
 use super::report::{FinishedRun, simulate};
 use crate::error::Error;
@@ -38,21 +38,40 @@ pub struct CollectArgs {
     pub runs_dir: PathBuf,
 }
 
-/// Merges and checks the recordings.
-pub fn collect(
-    out: Console,
-    registry: &Registry,
-    received: Trust,
-    args: &CollectArgs,
-) -> Result<Exit, Error> {
-    let mut recordings: Vec<RecordingFile> = Vec::new();
-    for path in &args.recordings {
+/// The key in the result of a collected run that other runs lack.
+pub(super) const CLOCK_UNCERTAINTY: &str = "clock_uncertainty_ns";
+
+/// Reads the recordings at each path.
+pub(super) fn read_all(out: Console, paths: &[PathBuf]) -> Result<Vec<RecordingFile>, Error> {
+    let mut recordings = Vec::new();
+    for path in paths {
         let (files, notes) = read_recordings(path).map_err(Error::read)?;
         recordings.extend(files);
         for note in notes {
             out.note(format_args!("note: {note}"));
         }
     }
+    Ok(recordings)
+}
+
+/// The recordings of separate nodes, checked as one run.
+pub(super) struct Collected {
+    sources: Sources,
+    scenario: Scenario,
+    pub(super) run: Run,
+    simulated: Run,
+    /// The bound on the difference between the nodes' clocks, if they were synchronized.
+    uncertainty: Option<SimDuration>,
+    /// The time at which the nodes were stopped, if the scenario had not ended by then.
+    ended_early_at: Option<SimTime>,
+}
+
+/// Merges the recordings of one run and checks its assertions.
+pub(super) fn check(
+    registry: &Registry,
+    received: Trust,
+    recordings: &[RecordingFile],
+) -> Result<Collected, Error> {
     let first = &recordings[0];
     let mismatch = recordings
         .iter()
@@ -68,10 +87,10 @@ pub fn collect(
     let mut sources = Sources::new();
     let mut scenario = first.scenario(&mut sources, registry, received).map_err(Error::io)?;
     require_program(&scenario)?;
-    if let Some(message) = consistency_error(&scenario, &recordings) {
+    if let Some(message) = consistency_error(&scenario, recordings) {
         return Err(Error::usage(message));
     }
-    let mut parts = replay_recordings(&scenario, &recordings)
+    let mut parts = replay_recordings(&scenario, recordings)
         .map_err(|divergence| Error::new(Exit::Nondeterminism, divergence))?;
     let contents: Vec<_> = recordings.iter().map(|it| &it.contents).collect();
     let (stop, stopped_at) = (scenario.stop, last_activity(&contents));
@@ -100,12 +119,27 @@ pub fn collect(
         let earliest = uncertainty.map_or(0, |it| at.as_nanos().saturating_sub(it.as_nanos()));
         parts.apply_interruption(&scenario, SimTime::from_nanos(earliest), &mut run);
     }
+    let ended_early_at =
+        (is_stopped_early && simulated.stop_reason == StopReason::Time).then_some(stopped_at);
+    Ok(Collected { sources, scenario, run, simulated, uncertainty, ended_early_at })
+}
+
+/// Merges and checks the recordings, and saves them with the result.
+pub fn collect(
+    out: Console,
+    registry: &Registry,
+    received: Trust,
+    args: &CollectArgs,
+) -> Result<Exit, Error> {
+    let recordings = read_all(out, &args.recordings)?;
+    let Collected { sources, scenario, run, simulated, uncertainty, ended_early_at } =
+        check(registry, received, &recordings)?;
     let clocks = match uncertainty {
         Some(it) => format!("their clocks agree within {}", it.rounded()),
         None => "their clocks are not synchronized".to_owned(),
     };
     let mut notes: Vec<String> = recordings.iter().flat_map(|it| it.lifecycle(&scenario)).collect();
-    if is_stopped_early && simulated.stop_reason == StopReason::Time {
+    if let Some(stopped_at) = ended_early_at {
         notes.push(format!(
             "the run and its simulation end at {}, so later requests and faults are not tested",
             stopped_at.since(SimTime::ZERO).rounded()
@@ -120,6 +154,14 @@ pub fn collect(
     let path = |path: &PathBuf| shell_quote(&path.to_string_lossy());
     let arguments: Vec<String> = args.recordings.iter().map(path).collect();
     let (id, dir) = create_run_directory(&args.runs_dir, &scenario.name).map_err(Error::io)?;
+    for (index, recording) in recordings.iter().enumerate() {
+        let bytes =
+            std::fs::read(&recording.path).map_err(|error| Error::file(&recording.path, error))?;
+        OutputPath::named(&dir)
+            .join(format!("{index}.recording"))
+            .write_private(&bytes)
+            .map_err(Error::io)?;
+    }
     let finished_run = FinishedRun {
         sources: &sources,
         scenario: &scenario,
@@ -135,7 +177,7 @@ pub fn collect(
     print_fault_warnings(out, &scenario, &run, false);
     let mut document = finished_run.to_json();
     document["notes"] = notes.into();
-    document["clock_uncertainty_ns"] = uncertainty.map(SimDuration::as_nanos).into();
+    document[CLOCK_UNCERTAINTY] = uncertainty.map(SimDuration::as_nanos).into();
     finished_run.save(out, &document, 0).map_err(Error::io)?;
     if args.json {
         let text = json::document(vec![document]);

@@ -227,7 +227,8 @@ fn start(
                 true => {
                     format!("{peer} (it runs a different scenario; use the same file and options)")
                 }
-                false => peer.to_string(),
+                false if missing.unauthenticated.contains(peer) => format!("{peer} (it has the wrong keys or cluster name; use the files from one `udp keygen` on all hosts)"),
+false => peer.to_string(),
             };
             let names: Vec<String> = missing.all.iter().map(name).collect();
             out.note(format_args!(

@@ -15,6 +15,7 @@ use scenarios::run::{ProtocolPanic, Run, RunOptions, evaluate_outcome};
 use scenarios::storage::bundle::{has_recordings, is_bundle, unpack};
 use scenarios::storage::run_directory::{REPORT, RESOLVED, RESULT};
 
+use super::collect;
 use crate::build_id::note_if_other_build;
 use crate::error::Error;
 use crate::exit::Exit;
@@ -27,9 +28,9 @@ use crate::saved::report::saved_result_difference;
 /// Arguments of `stormglass udp replay`.
 #[derive(Clone, Debug, Args)]
 pub struct ReplayArgs {
-    /// The directory of a UDP run, a recording, a bundle, or `latest`
+    /// Directories of `udp run`, `udp node` or `udp collect`, recordings, bundles, or `latest`
     #[arg(default_value = "latest")]
-    pub run: String,
+    pub runs: Vec<String>,
     /// Directory in which runs are saved
     #[arg(long = "runs-dir", value_name = "DIR", default_value = "runs")]
     pub runs_dir: PathBuf,
@@ -91,17 +92,28 @@ fn evaluate(
     ))
 }
 
-/// Replays a run and compares every output.
+/// Replays each run and compares every output.
 pub fn replay(
     out: Console,
     registry: &Registry,
     received: Trust,
     args: &ReplayArgs,
 ) -> Result<Exit, Error> {
-    let mut path = if args.run == "latest" {
+    let replay = |run: &String| replay_run(out, registry, received, args, run);
+    args.runs.iter().try_fold(Exit::Success, |exit, run| Ok(exit.worst(replay(run)?)))
+}
+
+fn replay_run(
+    out: Console,
+    registry: &Registry,
+    received: Trust,
+    args: &ReplayArgs,
+    run: &str,
+) -> Result<Exit, Error> {
+    let mut path = if run == "latest" {
         scenarios::storage::run_directory::latest(&args.runs_dir)
     } else {
-        PathBuf::from(&args.run)
+        PathBuf::from(run)
     };
     if is_bundle(&path) {
         // Other commands replace the results in an unpacked bundle, so unpack it again.
@@ -162,7 +174,14 @@ pub fn replay(
     {
         true => {
             out.note("note: of the saved results, only the verdicts are verified; the metrics, explanations and trace are not");
-            saved_result_difference(&path, &evaluate(registry, received, &recordings)?, false)
+            let result = std::fs::read(path.join(RESULT))
+                .ok()
+                .and_then(|it| serde_json::from_slice::<serde_json::Value>(&it).ok());
+            let run = match result.is_some_and(|it| it.get(collect::CLOCK_UNCERTAINTY).is_some()) {
+                true => collect::check(registry, received, &recordings)?.run,
+                false => evaluate(registry, received, &recordings)?,
+            };
+            saved_result_difference(&path, &run, false)
         }
         false => None,
     };

@@ -28,7 +28,7 @@ use crate::saved::viewer::{Part, load_run};
 /// Arguments of `stormglass view`.
 #[derive(Clone, Debug, Args)]
 pub struct ViewArgs {
-    /// Runs, bundles, sweeps, a directory of runs, or `latest`. Two runs are shown side by side, and sweeps share their axes.
+    /// Scenarios to run, saved runs, bundles, sweeps, a directory of runs, or `latest`. Two runs are shown side by side, and sweeps share their axes.
     #[arg(default_value = "latest")]
     pub run: Vec<String>,
     /// Serve the playground on this machine. It reruns SCENARIO whenever that file changes.

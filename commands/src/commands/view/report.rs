@@ -50,7 +50,10 @@ pub fn render_sweeps(
     if args.chart.y.is_empty() && !y.is_empty() {
         charts.extend(ChartArgs { y, ..args.chart.clone() }.charts(&sweeps)?);
     }
-    let sections = charts.into_iter().map(|chart| Section { chart, caption: String::new() });
+    let sections = charts.into_iter().map(|chart| {
+        let caption = chart.omitted_notes().join(" ");
+        Section { chart, caption }
+    });
     let viewer_dir = output.with_file_name(VIEWER_DIR);
     let examples = args.run.iter().zip(&sweeps).map(|(name, results)| ExampleRuns {
         out,

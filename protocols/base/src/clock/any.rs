@@ -76,6 +76,10 @@ macro_rules! any {
         }
 
         impl Timestamp for AnyTime {
+            fn to_text(&self, nodes: u32) -> alloc::string::String {
+                match self { $(AnyTime::$kind(time) => time.to_text(nodes)),+ }
+            }
+
             fn causal_cmp(&self, other: &AnyTime) -> Option<Ordering> {
                 match (self, other) {
                     $((AnyTime::$kind(one), AnyTime::$kind(two)) => one.causal_cmp(two),)+

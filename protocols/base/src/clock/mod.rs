@@ -61,4 +61,9 @@ pub trait Timestamp: Payload {
     /// * `Some(Equal)`: both timestamps belong to the same event.
     /// * `None`: the events are concurrent.
     fn causal_cmp(&self, other: &Self) -> Option<Ordering>;
+
+    /// Formats the timestamp as textbooks do, for a system of this many nodes.
+    fn to_text(&self, _nodes: u32) -> alloc::string::String {
+        alloc::string::ToString::to_string(self)
+    }
 }

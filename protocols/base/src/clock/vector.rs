@@ -95,6 +95,11 @@ impl VectorTime {
         self.search(node).map_or(0, |index| self.0[index].1)
     }
 
+    /// Returns the entries that are not zero.
+    pub fn entries(&self) -> impl Iterator<Item = (NodeId, u32)> {
+        self.0.iter().copied()
+    }
+
     /// Returns whether the entries are sorted and unique, as they are for every correct process. Comparisons of
     /// malformed vectors are meaningless.
     #[must_use]
@@ -125,6 +130,16 @@ impl VectorTime {
 }
 
 impl Timestamp for VectorTime {
+    /// Returns one entry per node, such as `(2, 1, 0)`. In a large system, it returns only the nonzero entries.
+    fn to_text(&self, nodes: u32) -> alloc::string::String {
+        if nodes > 16 {
+            return alloc::format!("{self}");
+        }
+        let entries: Vec<_> =
+            (0..nodes).map(|node| alloc::format!("{}", self.get(NodeId(node)))).collect();
+        alloc::format!("({})", entries.join(", "))
+    }
+
     fn causal_cmp(&self, other: &VectorTime) -> Option<Ordering> {
         self.compare(other)
     }

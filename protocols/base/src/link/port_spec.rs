@@ -29,7 +29,7 @@ impl<Q: Guarantees> Port for PointToPoint<Q> {
 #[derive(macros::Settings)]
 pub enum Operation {
     /// Send a message to one node.
-    #[setting(positional)]
+    #[setting(omit_names)]
     Send {
         /// Destination node.
         to: NodeId,
@@ -37,7 +37,7 @@ pub enum Operation {
         message: Text,
     },
     /// Send a separate message to each node.
-    #[setting(positional)]
+    #[setting(omit_names)]
     SendToAll {
         /// Message payload.
         message: Text,

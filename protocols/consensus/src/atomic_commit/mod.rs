@@ -1,7 +1,7 @@
 //! Atomic commit: either all processes commit a transaction, or all abort it.
 //!
-//! Atomic commit resembles consensus, but any process can force an abort. [`TwoPhase`] blocks for as long as its
-//! coordinator is down. [`ThreePhase`] never blocks, but assumes that a process that does not respond in time has
+//! Atomic commit resembles consensus, but any process can force an abort. [`TwoPhaseCommit`] blocks for as long as its
+//! coordinator is down. [`ThreePhaseCommit`] never blocks, but assumes that a process that does not respond in time has
 //! crashed.
 
 mod coordinator;
@@ -13,8 +13,10 @@ mod two_phase;
 
 pub use coordinator::Coordinator;
 pub use port::{AtomicCommit, TransactionOutcome};
-pub use three_phase::{ThreePhase, ThreePhaseMessage, ThreePhaseSettings, ThreePhaseTimer};
+pub use three_phase::{
+    ThreePhaseCommit, ThreePhaseCommitSettings, ThreePhaseMessage, ThreePhaseTimer,
+};
 pub use two_phase::{
-    TransactionLog, TransactionLogRecord, TwoPhase, TwoPhaseMessage, TwoPhaseSettings,
+    TransactionLog, TransactionLogRecord, TwoPhaseCommit, TwoPhaseCommitSettings, TwoPhaseMessage,
     TwoPhaseTimer,
 };

@@ -17,7 +17,7 @@ use crate::property::ConsensusMetrics;
 #[derive(macros::Settings)]
 pub enum Operation {
     /// Vote on the transaction.
-    #[setting(positional)]
+    #[setting(omit_names)]
     Propose {
         /// Whether the node can commit.
         #[setting(options = [Commit, Abort])]

@@ -31,7 +31,7 @@ use crate::{Decide, Propose};
 /// Three-phase commit settings. All processes must use the same values.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
 #[marks(coordinator_replaced = "a participant timed out and took over as coordinator")]
-pub struct ThreePhaseSettings {
+pub struct ThreePhaseCommitSettings {
     /// Coordinator node.
     #[setting(default = 0)]
     pub coordinator: NodeId,
@@ -84,8 +84,8 @@ pub enum ThreePhaseTimer {
 ///
 /// Records the mark `coordinator_replaced` when the process replaces an unresponsive coordinator.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct ThreePhase<Q> {
-    settings: ThreePhaseSettings,
+pub struct ThreePhaseCommit<Q> {
+    settings: ThreePhaseCommitSettings,
     state: State,
     /// The vote from the local `Propose` request.
     proposal: Option<TransactionOutcome>,
@@ -116,11 +116,11 @@ enum ResponseKind {
     States,
 }
 
-impl<Q> ThreePhase<Q> {
+impl<Q> ThreePhaseCommit<Q> {
     /// Creates a process that has not voted.
     #[must_use]
-    pub const fn new(settings: ThreePhaseSettings) -> Self {
-        ThreePhase {
+    pub const fn new(settings: ThreePhaseCommitSettings) -> Self {
+        ThreePhaseCommit {
             settings,
             state: State::Uncertain,
             proposal: None,
@@ -132,7 +132,7 @@ impl<Q> ThreePhase<Q> {
     }
 }
 
-impl<Q: AtLeast<Reliable>> Protocol for ThreePhase<Q> {
+impl<Q: AtLeast<Reliable>> Protocol for ThreePhaseCommit<Q> {
     type Offers = AtomicCommit;
     type Needs = Link<ThreePhaseMessage, Q>;
     type Timer = ThreePhaseTimer;
@@ -171,7 +171,7 @@ impl<Q: AtLeast<Reliable>> Protocol for ThreePhase<Q> {
 }
 
 /// Logic shared by all processes.
-impl<Q: AtLeast<Reliable>> ThreePhase<Q> {
+impl<Q: AtLeast<Reliable>> ThreePhaseCommit<Q> {
     const fn is_undecided(&self) -> bool {
         matches!(self.state, State::Uncertain | State::Committable)
     }
@@ -268,7 +268,7 @@ impl<Q: AtLeast<Reliable>> ThreePhase<Q> {
 }
 
 /// Coordinator role.
-impl<Q: AtLeast<Reliable>> ThreePhase<Q> {
+impl<Q: AtLeast<Reliable>> ThreePhaseCommit<Q> {
     fn start_phase(
         &mut self,
         kind: ResponseKind,
@@ -326,13 +326,13 @@ impl<Q: AtLeast<Reliable>> ThreePhase<Q> {
     }
 }
 
-impl ProtocolSpec for ThreePhaseSettings {
+impl ProtocolSpec for ThreePhaseCommitSettings {
     const INFO: ProtocolInfo = ProtocolInfo {
         name: "ThreePhaseCommit",
         description: "non-blocking atomic commit in a synchronous system (3PC)",
         messages: MessageComplexity::Approximate("5*(n-1)"),
         source: "Skeen 1981",
-        layers: &["ThreePhase"],
+        layers: &["ThreePhaseCommit"],
         fault_free_only: &["abort_validity", "uniform_agreement"],
         // Termination can take several consecutive timeouts, one per unresponsive node.
         template: Template::LONG_DEADLINE,
@@ -350,7 +350,7 @@ impl ProtocolSpec for ThreePhaseSettings {
     }
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {
-        ThreePhase::new(self)
+        ThreePhaseCommit::new(self)
     }
 }
 
@@ -361,11 +361,11 @@ mod tests {
     use alloc::vec::Vec;
     use kernel::test_harness::TestHarness;
 
-    type Process = ThreePhase<Reliable>;
+    type Process = ThreePhaseCommit<Reliable>;
 
     /// Boots process 0 of 3, which proposes to commit.
     fn boot_process(coordinator: u32) -> TestHarness<Process> {
-        let mut harness = TestHarness::new(ThreePhase::new(ThreePhaseSettings {
+        let mut harness = TestHarness::new(ThreePhaseCommit::new(ThreePhaseCommitSettings {
             coordinator: NodeId(coordinator),
             timeout: SimDuration::from_millis(100),
         }));

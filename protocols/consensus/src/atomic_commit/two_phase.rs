@@ -25,7 +25,7 @@ use crate::{Decide, Propose};
 /// Two-phase commit settings. All processes must use the same values.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
 #[marks(blocked = "a participant voted to commit and is blocked waiting for the decision")]
-pub struct TwoPhaseSettings {
+pub struct TwoPhaseCommitSettings {
     /// Coordinator node.
     ///
     /// The coordinator collects the votes and decides.
@@ -36,7 +36,7 @@ pub struct TwoPhaseSettings {
     #[setting(default = "2s", positive, vary = ["4s"])]
     pub timeout: SimDuration,
     /// Interval at which the coordinator retransmits unanswered messages.
-    #[setting(name = "retry", default = "500ms", positive, vary = ["100ms", "250ms"])]
+    #[setting(name = "retry_every", default = "500ms", positive, vary = ["100ms", "250ms"])]
     pub retry_interval: SimDuration,
 }
 
@@ -101,8 +101,8 @@ impl Disk for TransactionLog {
 ///
 /// Records the mark `blocked` when a participant has voted to commit and times out waiting for the decision.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct TwoPhase<Q> {
-    settings: TwoPhaseSettings,
+pub struct TwoPhaseCommit<Q> {
+    settings: TwoPhaseCommitSettings,
     /// In-memory copy of the transaction log.
     log: TransactionLog,
     /// The vote from the local `Propose` request.
@@ -114,11 +114,11 @@ pub struct TwoPhase<Q> {
     link: PhantomData<fn() -> Q>,
 }
 
-impl<Q> TwoPhase<Q> {
+impl<Q> TwoPhaseCommit<Q> {
     /// Creates a process that has not voted.
     #[must_use]
-    pub fn new(settings: TwoPhaseSettings) -> Self {
-        TwoPhase {
+    pub fn new(settings: TwoPhaseCommitSettings) -> Self {
+        TwoPhaseCommit {
             settings,
             log: TransactionLog::default(),
             proposal: None,
@@ -129,7 +129,7 @@ impl<Q> TwoPhase<Q> {
     }
 }
 
-impl<Q: AtLeast<FairLoss>> Protocol for TwoPhase<Q> {
+impl<Q: AtLeast<FairLoss>> Protocol for TwoPhaseCommit<Q> {
     type Offers = AtomicCommit;
     type Needs = Link<TwoPhaseMessage, Q>;
     type Timer = TwoPhaseTimer;
@@ -170,7 +170,7 @@ fn participants(coordinator: NodeId, nodes: u32) -> impl ExactSizeIterator<Item 
 }
 
 /// Logic shared by all processes.
-impl<Q: AtLeast<FairLoss>> TwoPhase<Q> {
+impl<Q: AtLeast<FairLoss>> TwoPhaseCommit<Q> {
     fn on_boot(&mut self, boot: Boot<TransactionLog>, fx: &mut impl Effects<Self>) {
         let is_recovery = boot.is_recovery();
         self.log = boot.disk;
@@ -268,7 +268,7 @@ impl<Q: AtLeast<FairLoss>> TwoPhase<Q> {
 }
 
 /// Coordinator role.
-impl<Q: AtLeast<FairLoss>> TwoPhase<Q> {
+impl<Q: AtLeast<FairLoss>> TwoPhaseCommit<Q> {
     fn on_vote(&mut self, from: NodeId, vote: TransactionOutcome, fx: &mut impl Effects<Self>) {
         let participants = participants(fx.me(), fx.nodes());
         if self.is_coordinator(fx)
@@ -310,13 +310,13 @@ impl<Q: AtLeast<FairLoss>> TwoPhase<Q> {
     }
 }
 
-impl ProtocolSpec for TwoPhaseSettings {
+impl ProtocolSpec for TwoPhaseCommitSettings {
     const INFO: ProtocolInfo = ProtocolInfo {
         name: "TwoPhaseCommit",
         description: "atomic commit of a distributed transaction (2PC)",
         messages: MessageComplexity::Approximate("4*(n-1)"),
         source: "Gray 1978",
-        layers: &["TwoPhase"],
+        layers: &["TwoPhaseCommit"],
         fault_model: FaultModel::CrashRecovery,
         fault_free_only: &["abort_validity"],
         ..ProtocolInfo::DEFAULT
@@ -326,7 +326,7 @@ impl ProtocolSpec for TwoPhaseSettings {
     type Links = FairLoss;
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {
-        TwoPhase::new(self)
+        TwoPhaseCommit::new(self)
     }
 }
 
@@ -337,14 +337,14 @@ mod tests {
     use alloc::vec::Vec;
     use kernel::test_harness::TestHarness;
 
-    type Process = TwoPhase<FairLoss>;
+    type Process = TwoPhaseCommit<FairLoss>;
 
     const RETRY: SimDuration = SimDuration::from_millis(100);
     const TIMEOUT: SimDuration = SimDuration::from_secs(1);
 
     /// Returns process 0 of 3.
     fn new_harness(coordinator: u32) -> TestHarness<Process> {
-        TestHarness::new(TwoPhase::new(TwoPhaseSettings {
+        TestHarness::new(TwoPhaseCommit::new(TwoPhaseCommitSettings {
             coordinator: NodeId(coordinator),
             timeout: TIMEOUT,
             retry_interval: RETRY,

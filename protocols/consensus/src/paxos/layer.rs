@@ -17,7 +17,7 @@ use crate::{Consensus, Decide, Propose, Uniform};
     ballot_rejected = "an acceptor rejected a ballot below the one that it had promised",
     paxos_message_rejected = "a node received an unexpected message"
 )]
-pub struct Settings {
+pub struct PaxosSettings {
     /// Minimum time that a node waits for a decision after proposing or accepting, before it starts a new ballot. Grows
     /// with each attempt.
     ///
@@ -55,7 +55,7 @@ const MAX_BACKOFF_EXPONENT: u32 = 6;
 /// * `paxos_message_rejected`: the process dropped an invalid message.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Paxos<V, Q> {
-    settings: Settings,
+    settings: PaxosSettings,
     /// In-memory copy of the persistent state.
     persistent_state: PersistentState<V>,
     /// The value from the local `Propose` request.
@@ -82,7 +82,7 @@ struct ProposerState<V> {
 impl<V, Q> Paxos<V, Q> {
     /// Creates a process that has not promised or voted.
     #[must_use]
-    pub fn new(settings: Settings) -> Self {
+    pub fn new(settings: PaxosSettings) -> Self {
         Paxos {
             settings,
             persistent_state: PersistentState::default(),
@@ -341,7 +341,7 @@ fn random_duration<P: Protocol>(
     SimDuration::from_micros(u64::from(fx.jitter(label, range.saturating_add(1))))
 }
 
-impl ProtocolSpec for Settings {
+impl ProtocolSpec for PaxosSettings {
     const INFO: ProtocolInfo = ProtocolInfo {
         name: "Paxos",
         description: "single-decree consensus with majority quorums",

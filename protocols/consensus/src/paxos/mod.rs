@@ -28,5 +28,5 @@ mod message;
 #[cfg(test)]
 mod tests;
 
-pub use layer::{Bug, Paxos, Settings};
+pub use layer::{Bug, Paxos, PaxosSettings};
 pub use message::{Ballot, DiskWrite, Message, PersistentState, RetryTimer, Vote};

@@ -5,14 +5,14 @@ use alloc::vec::Vec;
 use kernel::prelude::*;
 use kernel::test_harness::TestHarness;
 
-use super::{Ballot, DiskWrite, Message, Paxos, PersistentState, RetryTimer, Settings, Vote};
+use super::{Ballot, DiskWrite, Message, Paxos, PaxosSettings, PersistentState, RetryTimer, Vote};
 use crate::{Decide, Propose};
 
 type Process = Paxos<char, Reliable>;
 
 const MS: SimDuration = SimDuration::from_millis(1);
 
-const SETTINGS: Settings = Settings {
+const SETTINGS: PaxosSettings = PaxosSettings {
     timeout: SimDuration::from_millis(100),
     backoff: SimDuration::from_millis(10),
     bug: None,

@@ -37,4 +37,4 @@ pub use message::{
     Checkpoint, Message, OrderedRequest, PreparedCertificate, Proposal, SignedViewChange,
     StableCheckpoint, ViewChange, ViewChangeTimer,
 };
-pub use protocol_spec::PbftSpec;
+pub use protocol_spec::PbftSettings;

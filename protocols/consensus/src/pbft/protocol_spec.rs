@@ -18,7 +18,7 @@ use crate::request_ids::{CommandWithId, RequestIds};
     request_not_supported = "a node received a request for compaction or a membership change, which is not supported",
     pbft_message_rejected = "a node received an unexpected message"
 )]
-pub struct PbftSpec {
+pub struct PbftSettings {
     #[setting(flatten)]
     settings: Settings,
     /// Signature scheme: fast symbolic signatures, or real Ed25519.
@@ -28,7 +28,7 @@ pub struct PbftSpec {
     bug: Option<Bug>,
 }
 
-impl ProtocolSpec for PbftSpec {
+impl ProtocolSpec for PbftSettings {
     const INFO: ProtocolInfo = ProtocolInfo {
         name: "Pbft",
         description: "Byzantine fault-tolerant state machine replication",

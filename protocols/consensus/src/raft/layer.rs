@@ -53,8 +53,18 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Protocol for Raft<C, Q> {
             Role::Candidate { .. } => "candidate",
             Role::Leader(_) => "leader",
         };
+        // The log is shown as the number of its earlier entries, followed by the terms of its last entries.
+        let log = &self.persistent.log;
+        let omitted = log.last().index.saturating_sub(8).max(log.last_included().index);
+        let terms =
+            log.entries_after(omitted, 8).iter().map(|entry| alloc::format!("t{}", entry.term));
         Some(StateSummary {
             phase,
+            items: (omitted > 0)
+                .then(|| alloc::format!("{omitted} more"))
+                .into_iter()
+                .chain(terms)
+                .collect(),
             detail: alloc::format!(
                 "term {}, commit {}",
                 self.persistent.current_term,

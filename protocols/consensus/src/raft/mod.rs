@@ -70,6 +70,6 @@ pub use bug::Bug;
 pub use log::{EntryPayload, LogEntry, LogPosition, RaftLog, Snapshot};
 pub use message::{AppendResult, ClientRequest, Message, Timer};
 pub use persistent_state::{DiskWrite, PersistentState};
-pub use protocol_spec::RaftSpec;
+pub use protocol_spec::RaftSettings;
 pub use settings::{ReadMode, Settings};
 pub use state::Raft;

@@ -18,7 +18,7 @@ use crate::request_ids::{CommandWithId, RequestIds};
     transfer_started = "the leader stopped accepting requests to transfer its leadership",
     transfer_aborted = "a leadership transfer timed out, and the leader resumed accepting requests",
 )]
-pub struct RaftSpec {
+pub struct RaftSettings {
     /// Number of initial members, starting at node 0. Default: all nodes.
     #[setting(range = 1..=u32::MAX)]
     #[setting(map = members.filter(|count| reader.has_nodes("members", u64::from(*count))))]
@@ -30,7 +30,7 @@ pub struct RaftSpec {
     settings: Settings,
 }
 
-impl ProtocolSpec for RaftSpec {
+impl ProtocolSpec for RaftSettings {
     const INFO: ProtocolInfo = ProtocolInfo {
         name: "Raft",
         description: "leader-based consensus on a replicated log",

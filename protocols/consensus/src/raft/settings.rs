@@ -34,7 +34,7 @@ pub struct Settings {
     #[setting(map = election_timeout_max.unwrap_or(election_timeout_min.saturating_mul(2)))]
     pub election_timeout_max: SimDuration,
     /// Heartbeat interval of the leader.
-    #[setting(name = "heartbeat", default = "50ms", positive, vary = ["20ms", "40ms"])]
+    #[setting(name = "heartbeat_every", default = "50ms", positive, vary = ["20ms", "40ms"])]
     pub heartbeat_interval: SimDuration,
     /// Whether a node runs a Pre-Vote round before it starts a new term.
     ///

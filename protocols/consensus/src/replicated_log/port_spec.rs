@@ -20,7 +20,7 @@ use crate::replicated_log::{LogRequest, ReplicatedLog, SAMPLE_COMMANDS};
 #[derive(macros::Settings)]
 pub enum Operation {
     /// Append a command to the log.
-    #[setting(positional)]
+    #[setting(omit_names)]
     Append {
         /// Entry to append.
         command: Text,
@@ -28,19 +28,19 @@ pub enum Operation {
     /// Compact the log into a snapshot.
     Compact,
     /// Add a node to the membership.
-    #[setting(positional)]
+    #[setting(omit_names)]
     Add {
         /// Node to add.
         node: NodeId,
     },
     /// Remove a node from the membership.
-    #[setting(positional)]
+    #[setting(omit_names)]
     Remove {
         /// Node to remove.
         node: NodeId,
     },
     /// Make a node the leader.
-    #[setting(positional)]
+    #[setting(omit_names)]
     TransferLeadership {
         /// Node that becomes the leader.
         node: NodeId,

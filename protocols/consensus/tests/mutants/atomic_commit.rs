@@ -2,7 +2,9 @@
 
 use base::link::AssumedLink;
 use consensus::atomic_commit::property::{ASSERTABLE, checker};
-use consensus::atomic_commit::{AtomicCommit, TransactionOutcome, TwoPhase, TwoPhaseSettings};
+use consensus::atomic_commit::{
+    AtomicCommit, TransactionOutcome, TwoPhaseCommit, TwoPhaseCommitSettings,
+};
 use consensus::{Decide, Propose};
 use engine::sim::{Setup, Sim};
 use kernel::prelude::*;
@@ -61,13 +63,13 @@ impl Protocol for Mutant {
 /// Runs a transaction and returns the names of the violated properties. Every node votes to commit, except that node 1
 /// votes to abort if `veto` is set.
 fn violations_for_bug(bug: Bug, veto: bool) -> Vec<&'static str> {
-    let settings = TwoPhaseSettings {
+    let settings = TwoPhaseCommitSettings {
         coordinator: NodeId(0),
         timeout: SimDuration::from_secs(1),
         retry_interval: SimDuration::from_millis(100),
     };
     let mut sim = Sim::new(Setup::new(4, 1), |_| {
-        Mutant(bug).over(TwoPhase::new(settings)).over(AssumedLink::<_, FairLoss>::new())
+        Mutant(bug).over(TwoPhaseCommit::new(settings)).over(AssumedLink::<_, FairLoss>::new())
     });
     for node in 0..4 {
         let proposal = match node {

@@ -45,7 +45,7 @@ use crate::lease::{Indication, Lease, Request};
     manager_grace_period = "the manager restarted and waits one term before it grants a lease",
     lease_message_rejected = "a node received an unexpected message"
 )]
-pub struct Settings {
+pub struct LeaseManagerSettings {
     /// Node that grants leases.
     #[setting(default = 0)]
     pub manager: NodeId,
@@ -140,7 +140,7 @@ pub enum Timer {
 /// * `lease_message_rejected`: the process dropped a message with the wrong sender or receiver.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct LeaseManager<Q> {
-    settings: Settings,
+    settings: LeaseManagerSettings,
     request_id: RequestId,
     client: ClientState,
     manager: ManagerState,
@@ -185,7 +185,7 @@ impl<Q> LeaseManager<Q> {
     /// # Panics
     /// Panics if the margin is not shorter than the term.
     #[must_use]
-    pub fn new(settings: Settings) -> Self {
+    pub fn new(settings: LeaseManagerSettings) -> Self {
         assert!(
             settings.margin < settings.term,
             "the margin ({}) must be shorter than the term ({})",
@@ -305,7 +305,7 @@ impl<Q: AtLeast<Reliable>> LeaseManager<Q> {
             ClientState::Holding { .. } if request_id == self.request_id => return,
             _ => return fx.send(self.settings.manager, Message::ReleaseRequest(request_id)),
         };
-        let Settings { term, margin, .. } = self.settings;
+        let LeaseManagerSettings { term, margin, .. } = self.settings;
         let remaining = match expires_at {
             Some(expires_at) => self.remaining_time(expires_at, fx),
             None => {
@@ -458,7 +458,7 @@ impl<Q: AtLeast<Reliable>> LeaseManager<Q> {
     }
 }
 
-impl ProtocolSpec for Settings {
+impl ProtocolSpec for LeaseManagerSettings {
     const INFO: ProtocolInfo = ProtocolInfo {
         name: "LeaseManager",
         description: "distributed lock with time-limited leases",
@@ -502,7 +502,7 @@ impl ProtocolSpec for Settings {
     }
 }
 
-impl Settings {
+impl LeaseManagerSettings {
     fn validate(&self, reader: &dyn Reader) {
         if self.margin >= self.term {
             let title = "the margin leaves no time to hold the lease";
@@ -525,7 +525,7 @@ mod tests {
 
     /// Boots process `me` of 3. Process 0 is the manager, the term is 10 ms, and the margin is 2 ms.
     fn boot_process(me: u32) -> TestHarness<Process> {
-        let mut harness = TestHarness::new(LeaseManager::new(Settings {
+        let mut harness = TestHarness::new(LeaseManager::new(LeaseManagerSettings {
             manager: NodeId(0),
             term: TERM,
             margin: SimDuration::from_millis(2),

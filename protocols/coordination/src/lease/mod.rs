@@ -5,5 +5,5 @@ mod port;
 mod port_spec;
 pub mod property;
 
-pub use manager::{Bug, LeaseManager, Message, RequestId, Settings, Timer};
+pub use manager::{Bug, LeaseManager, LeaseManagerSettings, Message, RequestId, Timer};
 pub use port::{Indication, Lease, Request};

@@ -14,7 +14,7 @@ use crate::snapshot::{Snapshot, SnapshotRequest};
 #[derive(macros::Settings)]
 pub enum Operation {
     /// Transfer money to another node.
-    #[setting(positional)]
+    #[setting(omit_names)]
     Transfer {
         /// Destination node.
         to: NodeId,

@@ -30,12 +30,12 @@
 //!
 //! # Lifeguard
 //!
-//! [`Settings::max_health_multiplier`] enables Local Health Aware Probe. A member increases its Local Health Multiplier
+//! [`SwimSettings::max_health_multiplier`] enables Local Health Aware Probe. A member increases its Local Health Multiplier
 //! (LHM) when a probe fails, when a proxy sends no nack, and when it must refute a suspicion. A successful probe
 //! decreases the LHM. A higher LHM lengthens the member's timeouts, so a member that was slow or paused is less likely
 //! to suspect healthy members.
 //!
-//! [`Settings::max_suspicion_timeout`] enables Local Health Aware Suspicion. The suspicion timeout starts high and
+//! [`SwimSettings::max_suspicion_timeout`] enables Local Health Aware Suspicion. The suspicion timeout starts high and
 //! shrinks as other members independently suspect the same member.
 //!
 //! # Joining and leaving
@@ -91,11 +91,11 @@ pub enum Bug {
     suspicion_refuted = "a member refuted a suspicion or failure report about itself",
     swim_message_dropped = "an acknowledgment was late, or a message was unexpected"
 )]
-pub struct Settings {
+pub struct SwimSettings {
     /// Protocol period: the interval between probes.
     ///
     /// This is T′ in the paper. It must be longer than `ping_timeout` plus two round trips.
-    #[setting(default = "1s", positive, vary = ["500ms"])]
+    #[setting(name = "every", default = "1s", positive, vary = ["500ms"])]
     pub period: SimDuration,
     /// Timeout of a direct probe, after which indirect probes are sent.
     #[setting(name = "timeout", default = "300ms", positive, vary = ["100ms"])]
@@ -129,7 +129,7 @@ pub struct Settings {
     /// Interval between attempts to contact failed members; 0s disables them.
     ///
     /// The paper has no reconnection.
-    #[setting(name = "reconnect", default = "10s", vary = ["1s", "2s"])]
+    #[setting(name = "reconnect_every", default = "10s", vary = ["1s", "2s"])]
     pub reconnect_interval: SimDuration,
     /// Maximum local health multiplier: each failed probe lengthens the node's own timeouts (Lifeguard). Default:
     /// disabled.
@@ -166,7 +166,7 @@ pub enum Timer {
 /// The SWIM layer of one member.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Swim {
-    settings: Settings,
+    settings: SwimSettings,
     incarnation: Incarnation,
     members: MembershipList,
     buffer: UpdateBuffer,
@@ -187,7 +187,7 @@ pub struct Swim {
 impl Swim {
     /// Creates a member that considers all initial members alive.
     #[must_use]
-    pub const fn new(settings: Settings) -> Self {
+    pub const fn new(settings: SwimSettings) -> Self {
         Swim {
             settings,
             incarnation: Incarnation { restarts: 0, refutations: 0 },
@@ -596,7 +596,7 @@ impl Swim {
     }
 }
 
-impl ProtocolSpec for Settings {
+impl ProtocolSpec for SwimSettings {
     const INFO: ProtocolInfo = ProtocolInfo {
         name: "Swim",
         description: "gossip-based membership and failure detection (SWIM)",
@@ -605,7 +605,7 @@ impl ProtocolSpec for Settings {
         layers: &["Swim"],
         fault_model: FaultModel::CrashRecovery,
         template: Template {
-            parameters: "suspicion_timeout: \"2s\", reconnect: \"1s\"",
+            parameters: "suspicion_timeout: \"2s\", reconnect_every: \"1s\"",
             ..Template::LONG_DEADLINE
         },
         ..ProtocolInfo::DEFAULT

@@ -4,8 +4,8 @@ use super::*;
 
 const MS: fn(u64) -> SimDuration = SimDuration::from_millis;
 
-fn settings() -> Settings {
-    Settings {
+fn settings() -> SwimSettings {
+    SwimSettings {
         period: MS(100),
         ping_timeout: MS(30),
         proxies: 1,
@@ -49,7 +49,7 @@ fn arrival(from: u32, msg: Message) -> Arrival<Message> {
 }
 
 /// Returns a harness for node 0 of 4 after it has pinged node 2.
-fn setup(settings: Settings) -> TestHarness<Swim> {
+fn setup(settings: SwimSettings) -> TestHarness<Swim> {
     let mut harness = TestHarness::new(Swim::new(settings));
     let effects = harness.as_node(NodeId(0), 4).choices(&[1]).boot().effects();
     let ping = send_effect(2, Message::Ping(probe(0, 1), piggyback_of(&[])));

@@ -6,8 +6,8 @@ use std::thread;
 use base::link::AssumedLink;
 use engine::sim::{Counters, Loss, MetricsSnapshot, Setup, Sim};
 use gossip::{
-    AntiEntropy, AntiEntropySettings, ContactMode, Data, ExchangeMode, Fanout, FeedbackMode,
-    LossOfInterest, Push, RoundModel, Rounds, RumorMongering, RumorSettings,
+    AntiEntropy, AntiEntropyConfig, ContactMode, Data, ExchangeMode, Fanout, FeedbackMode,
+    LossOfInterest, PushGossip, RoundModel, Rounds, RumorMongering, RumorSettings,
 };
 use kernel::prelude::*;
 use kernel::property::{CheckResult, MeasuredValue, Measurement, Property};
@@ -291,7 +291,7 @@ fn run_anti_entropy(
 ) -> MetricsSnapshot {
     const MAX_ROUNDS: u64 = 60;
     let settings =
-        AntiEntropySettings { contact, exchange: ExchangeMode::State, max_idle_rounds: None };
+        AntiEntropyConfig { contact, exchange: ExchangeMode::State, max_idle_rounds: None };
     let node =
         |_| AntiEntropy::new(settings, Rounds::new(PERIOD, round_model)).over(AssumedLink::new());
     let mut sim = one_multicast(seed, nodes, network_delay(round_model), MAX_ROUNDS, node);
@@ -425,7 +425,7 @@ fn one_round_of_anti_entropy(scale: Scale) {
     for (contact, published) in rows {
         for seeds in seed_sets(scale.run_count(20)) {
             let residues = run_in_parallel(&seeds, |seed| {
-                let settings = AntiEntropySettings {
+                let settings = AntiEntropyConfig {
                     contact,
                     exchange: ExchangeMode::State,
                     max_idle_rounds: None,
@@ -462,7 +462,7 @@ fn run_push_gossip(seed: u64, fanout: Fanout, loss: &str) -> (u32, u64) {
     setup.network.default_channel.loss = Loss::Bernoulli(
         Probability::parse(loss).expect("the loss rate should be a valid probability"),
     );
-    let mut sim = Sim::new(setup, |_| Push::<u8>::new(fanout).over(AssumedLink::new()));
+    let mut sim = Sim::new(setup, |_| PushGossip::<u8>::new(fanout).over(AssumedLink::new()));
     sim.request(SimDuration::ZERO, sender_for_seed(seed, NODE_COUNT), Multicast(7));
     let counters = sim.run().counters;
     let reached_nodes =

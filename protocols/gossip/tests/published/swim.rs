@@ -7,7 +7,7 @@ use std::rc::Rc;
 use base::link::AssumedLink;
 use detectors::{Detector, DetectorEvent, EventuallyAccurate};
 use engine::sim::{Fault, Loss, Setup, Sim, Trigger};
-use gossip::swim::{Message, ProbeOrder, Settings, Swim, Timer};
+use gossip::swim::{Message, ProbeOrder, Swim, SwimSettings, Timer};
 use kernel::env::ChoiceSource;
 use kernel::prelude::*;
 use kernel::property::{CheckResult, Moment, Observation, Property, RunEnd, Violation};
@@ -19,7 +19,7 @@ use crate::published::{assert_within_tolerance, print_row};
 
 const PERIOD: SimDuration = SimDuration::from_millis(100);
 
-const SETTINGS: Settings = Settings {
+const SETTINGS: SwimSettings = SwimSettings {
     period: PERIOD,
     ping_timeout: SimDuration::from_millis(20),
     proxies: 0,
@@ -123,7 +123,7 @@ fn measure_probes(seed: u64, periods: u64, loss: &str, proxies: u32) -> (f64, f6
     setup.limits.max_time = SimDuration::from_nanos(PERIOD.as_nanos() * periods - 1);
     // Suspects stay in the group, so a member can be falsely suspected repeatedly.
     let settings =
-        Settings { proxies, suspicion_timeout: SimDuration::from_secs(1_000_000), ..SETTINGS };
+        SwimSettings { proxies, suspicion_timeout: SimDuration::from_secs(1_000_000), ..SETTINGS };
     let mut sim = Sim::new(setup, |_| Swim::new(settings).over(AssumedLink::<_, FairLoss>::new()));
     let outcome = sim.run();
     let failed = outcome.marks.get("probe_failed").map_or(0, |mark| mark.count);
@@ -203,8 +203,11 @@ fn published_load_of_swim() {
 #[test]
 fn published_load_bound_of_swim() {
     for proxies in 0..=3 {
-        let settings =
-            Settings { proxies, suspicion_timeout: SimDuration::from_secs(1_000_000), ..SETTINGS };
+        let settings = SwimSettings {
+            proxies,
+            suspicion_timeout: SimDuration::from_secs(1_000_000),
+            ..SETTINGS
+        };
         let nodes = proxies + 2;
         let mut max_messages = 0;
         for seed in 0..200 {
@@ -249,7 +252,7 @@ fn published_number_of_proxies() {
 
 /// Returns the member that node 0 probes in each period when no member responds.
 fn probe_targets(seed: u64, nodes: u32, periods: u32) -> Vec<NodeId> {
-    let settings = Settings {
+    let settings = SwimSettings {
         probe_order: ProbeOrder::RoundRobin,
         suspicion_timeout: SimDuration::from_secs(1_000_000),
         ..SETTINGS

@@ -2,7 +2,7 @@
 
 use base::MAX_COUNT;
 use base::link::IdentityLink;
-use consensus::raft::{Message as LogMessage, Raft, Settings as RaftSettings};
+use consensus::raft::{Message as LogMessage, Raft, Settings as RaftConfig};
 use kernel::prelude::*;
 
 use super::in_sync::Message;
@@ -15,7 +15,7 @@ use crate::{Messaging, MessagingCluster};
 #[derive(Clone, Debug, macros::Settings)]
 #[settings(validate = Self::validate)]
 #[marks(
-    ..RaftSettings::MARKS,
+    ..RaftConfig::MARKS,
     ..LogSettings::MARKS,
 )]
 pub struct QuorumLogSettings {
@@ -28,7 +28,7 @@ pub struct QuorumLogSettings {
     #[setting(value = LogSettings::read_with(reader, true))]
     log: LogSettings,
     /// Raft settings of the brokers.
-    raft: RaftSettings,
+    raft: RaftConfig,
 }
 
 impl ProtocolSpec for QuorumLogSettings {
@@ -81,7 +81,7 @@ impl ProtocolSpec for QuorumLogSettings {
         let layers = if self.roles().accepts_requests(node) {
             Either::Left(self.log.routed_producer(true, self.brokers))
         } else if node.0 < self.brokers {
-            let settings = RaftSettings { members: Some(self.brokers), ..self.raft };
+            let settings = RaftConfig { members: Some(self.brokers), ..self.raft };
             let replica = |partition| {
                 let is_preferred =
                     preferred_leaders(partition, self.brokers).next() == Some(node.0);

@@ -23,19 +23,19 @@ use crate::publish_subscribe::{
 #[derive(macros::Settings)]
 pub enum Operation {
     /// Publish a message to the broker.
-    #[setting(positional)]
+    #[setting(omit_names)]
     Publish(EventArguments),
     /// Publish an event that the broker retains for future subscribers.
-    #[setting(positional)]
+    #[setting(omit_names)]
     Retain(EventArguments),
     /// Subscribe to topics.
-    #[setting(positional)]
+    #[setting(omit_names)]
     Subscribe(FilterArguments),
     /// Unsubscribe from topics.
-    #[setting(positional)]
+    #[setting(omit_names)]
     Unsubscribe(FilterArguments),
     /// Subscribe to bursts of events on a topic.
-    #[setting(positional)]
+    #[setting(omit_names)]
     Watch {
         /// Topic filter: `+` matches one level, and `#` matches any number of levels. Each topic is counted separately.
         pattern: Text,
@@ -90,6 +90,8 @@ impl FilterArguments {
 
 impl PortSpec for PubSubCluster {
     type Operation = Operation;
+
+    const RESULT_KINDS: &'static [&'static str] = &["Notified"];
 
     const SAMPLE_OPERATIONS: &'static [Variation] = &[Variation::of(&[
         r#"Subscribe("extra/+")"#,

@@ -26,12 +26,12 @@ pub struct TopicsSettings {
     #[setting(name = "durable", default = true)]
     persistent_sessions: bool,
     /// Retransmission timeout of clients and the broker.
-    #[setting(name = "retry", default = "1s", positive, vary = ["200ms", "500ms"])]
+    #[setting(name = "retry_every", default = "1s", positive, vary = ["200ms", "500ms"])]
     retry_interval: SimDuration,
     /// Maximum number of unacknowledged publishes per client; 1 preserves their order. Default: unlimited.
     #[setting(name = "in_flight", range = 1..=MAX_COUNT, vary = [1, 2])]
     max_in_flight: Option<u32>,
-    /// Whether publishers are notified of subscribers that have not acknowledged an event within `retry`.
+    /// Whether publishers are notified of subscribers that have not acknowledged an event within `retry_every`.
     #[setting(default = false, vary = [true])]
     receipts: bool,
     /// Maximum number of unacknowledged events per subscriber. Default: unlimited.

@@ -11,7 +11,7 @@ use kernel::settings::{SettingError, SpannedText};
 use kernel::text::Text;
 
 use super::{
-    Binding, Exchange, ExchangeType, FieldPolicy, HeaderMatch, QueueLimit, QueueSettings,
+    Binding, Exchange, ExchangeType, FieldPolicy, HeaderMatch, QueueConfig, QueueLimit,
     RoutingTable,
 };
 use crate::common::fit_consumers;
@@ -139,7 +139,7 @@ struct NamedBinding {
 #[derive(Clone, Debug)]
 pub(super) struct Queues {
     /// The settings of each queue. Consumers are assigned to the queues in order, starting at node 1.
-    pub(super) queues: Vec<QueueSettings>,
+    pub(super) queues: Vec<QueueConfig>,
     pub(super) routes: Option<RoutingTable>,
     /// The total number of consumer nodes.
     pub(super) consumers: u32,
@@ -163,10 +163,10 @@ impl Queues {
         let Declarations { consumers, ttl, .. } = declared;
         if declared.queues.is_empty() {
             return Queues {
-                queues: vec![QueueSettings {
+                queues: vec![QueueConfig {
                     consumers: (1..=consumers).map(NodeId).collect(),
                     ttl,
-                    ..QueueSettings::default()
+                    ..QueueConfig::default()
                 }],
                 routes: None,
                 consumers,
@@ -199,7 +199,7 @@ impl Queues {
                 reader.error(ErrorKind::OutOfRange, queue.name.span, title, label);
             }
             let (messages, bytes) = (queue.limit, queue.limit_bytes);
-            queues.push(QueueSettings {
+            queues.push(QueueConfig {
                 consumers,
                 denied_consumers,
                 requester: queue.requester,

@@ -28,8 +28,6 @@ pub use exchange::{Binding, Exchange, ExchangeType, HeaderMatch, RoutingTable};
 pub use fields::FieldPolicy;
 pub use message::{ConsumerMessage, Delivery, InboxEntry, Message};
 pub use mirror::{MirrorMessage, MirrorSettings};
-pub use protocol_spec::QueueSpec;
-pub use settings::{
-    BrokerSettings, ConfirmMode, Overflow, QueueLimit, QueueOrdering, QueueSettings,
-};
+pub use protocol_spec::QueueSettings;
+pub use settings::{BrokerSettings, ConfirmMode, Overflow, QueueConfig, QueueLimit, QueueOrdering};
 pub use store::{QueueChange, QueueStore, StoredMessage};

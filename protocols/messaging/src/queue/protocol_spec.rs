@@ -47,9 +47,9 @@ const NEED_PROCESSING: &[&str] = &["no_lost_message", "no_lost_event", "every_re
     dead_letter_cycle = "a dead letter was discarded instead of returning to a queue that had expired or dropped it",
     broker_message_rejected = "a node received an unexpected message"
 )]
-pub struct QueueSpec {
-    /// Product whose defaults apply. `RabbitMq`: `visibility: "30min"`, `heartbeat: "30s"`, `overflow: DropOldest`. `Sqs`:
-    /// `poll: "100ms"`. Both: `idempotent: false`. Default: none.
+pub struct QueueSettings {
+    /// Product whose defaults apply. `RabbitMq`: `visibility: "30min"`, `heartbeat_every: "30s"`, `overflow: DropOldest`. `Sqs`:
+    /// `poll_every: "100ms"`. Both: `idempotent: false`. Default: none.
     like: Option<Product>,
     #[setting(flatten, from = Declarations, map = Queues::new(queues, reader))]
     queues: Queues,
@@ -59,7 +59,7 @@ pub struct QueueSpec {
     durability: ConfirmLevel,
     /// Group commit interval of the broker. Default: write each message individually, or never with `durability:
     /// InMemory`.
-    #[setting(name = "flush", positive, vary = ["1ms", "20ms"])]
+    #[setting(name = "flush_every", positive, vary = ["1ms", "20ms"])]
     flush_interval: Option<SimDuration>,
     /// Whether the broker relays messages to available consumers without storing them.
     #[setting(default = false)]
@@ -77,7 +77,7 @@ pub struct QueueSpec {
     /// Heartbeat interval; the broker requeues the messages of a consumer that misses two heartbeats or restarts.
     /// Default: no heartbeats.
     #[setting(map = heartbeat_interval.or(Product::heartbeat_interval(like)))]
-    #[setting(name = "heartbeat", positive, vary = ["200ms", "1s"])]
+    #[setting(name = "heartbeat_every", positive, vary = ["200ms", "1s"])]
     heartbeat_interval: Option<SimDuration>,
     /// Number of failed deliveries before a message is dead-lettered. Default: unlimited.
     #[setting(name = "attempts", range = 1..=MAX_COUNT, vary = [1, 3], forfeits = NEED_PROCESSING)]
@@ -128,7 +128,7 @@ pub struct QueueSpec {
     #[setting(map = response_body(details_size, reader))]
     details_size: MessageBody,
     /// Polling interval of consumers while the queue is empty. Default: the broker pushes messages.
-    #[setting(name = "poll", positive, vary = ["50ms", "200ms"], forfeits = &["quiescent"])]
+    #[setting(name = "poll_every", positive, vary = ["50ms", "200ms"], forfeits = &["quiescent"])]
     #[setting(map = poll_interval.or(Product::poll_interval(like)))]
     poll_interval: Option<SimDuration>,
     /// Long-polling time: how long the broker holds a poll while the queue is empty.
@@ -145,7 +145,7 @@ pub struct QueueSpec {
     persist_requests: bool,
 }
 
-impl ProtocolSpec for QueueSpec {
+impl ProtocolSpec for QueueSettings {
     const INFO: ProtocolInfo = ProtocolInfo {
         name: "Queue",
         description: "message queue with competing consumers (RabbitMQ, SQS)",
@@ -285,7 +285,7 @@ impl Product {
     }
 }
 
-impl QueueSpec {
+impl QueueSettings {
     /// Returns the broker's mirror, which is the node after the consumers.
     fn mirror(&self) -> Option<NodeId> {
         (self.durability == ConfirmLevel::AtReplica).then_some(NodeId(self.queues.consumers + 1))
@@ -357,15 +357,15 @@ impl QueueSpec {
         }
         if polls && self.transient {
             let title = "a transient broker cannot be polled";
-            conflict("poll", title, "remove this or `transient`");
+            conflict("poll_every", title, "remove this or `transient`");
         }
         if polls && self.prefetch.is_some() {
             let title = "a polling consumer holds one message at a time";
-            conflict("poll", title, "remove this or `prefetch`");
+            conflict("poll_every", title, "remove this or `prefetch`");
         }
         if !polls && self.poll_wait > SimDuration::ZERO {
             let title = "`poll_wait` has no effect without polling";
-            conflict("poll_wait", title, "requires `poll`");
+            conflict("poll_wait", title, "requires `poll_every`");
         }
         if batches && self.transient {
             let title = "a transient broker does not accept batches";

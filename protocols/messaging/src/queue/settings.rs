@@ -60,7 +60,7 @@ pub enum ConfirmMode {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct BrokerSettings {
     /// Per-queue settings.
-    pub queues: Vec<QueueSettings>,
+    pub queues: Vec<QueueConfig>,
     /// Routing table, which lists the queues in the same order as `queues`. If `None`, a single queue receives all
     /// messages.
     pub routes: Option<RoutingTable>,
@@ -100,7 +100,7 @@ pub struct BrokerSettings {
 
 /// The settings of one queue.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-pub struct QueueSettings {
+pub struct QueueConfig {
     /// Consumers of the queue.
     pub consumers: Vec<NodeId>,
     /// Consumers that try to read the queue but lack permission.
@@ -121,7 +121,7 @@ pub struct QueueSettings {
     pub visibility_timeout: Option<SimDuration>,
 }
 
-impl QueueSettings {
+impl QueueConfig {
     /// Returns `true` if messages never leave this queue for another one: the queue has no consumers and does not
     /// dead-letter expired messages.
     #[must_use]

@@ -26,9 +26,9 @@ pub struct SagaSettings {
     /// Interval at which services advertise spare capacity; coordinators then reject sagas based on the last report.
     /// Default: services reject steps themselves.
     #[setting(positive)]
-    report_interval: Option<SimDuration>,
+    report_every: Option<SimDuration>,
     /// Time after which a coordinator retransmits an unanswered request.
-    #[setting(name = "retry", default = "1s", positive, vary = ["100ms", "500ms"])]
+    #[setting(name = "retry_every", default = "1s", positive, vary = ["100ms", "500ms"])]
     retry_interval: SimDuration,
     /// Bug to plant in the protocol.
     bug: Option<Bug>,
@@ -74,7 +74,7 @@ impl ProtocolSpec for SagaSettings {
         let index = node.index() - 1;
         Either::Right(SagaService::new(ServiceSettings {
             capacity: self.capacity.get(index).copied(),
-            report_interval: self.report_interval,
+            report_interval: self.report_every,
             bug: self.bug,
         }))
         .offering()

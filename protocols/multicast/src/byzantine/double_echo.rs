@@ -68,7 +68,7 @@ pub enum Bug {
 
 /// The double-echo multicast layer of one process.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct DoubleEcho<P> {
+pub struct Bracha<P> {
     quorums: Quorums,
     bug: Option<Bug>,
     send_phase: SendPhase,
@@ -78,11 +78,11 @@ pub struct DoubleEcho<P> {
     readies: Votes<P>,
 }
 
-impl<P> DoubleEcho<P> {
+impl<P> Bracha<P> {
     /// Creates the layer with the given quorum sizes.
     #[must_use]
     pub const fn new(quorums: Quorums, bug: Option<Bug>) -> Self {
-        DoubleEcho {
+        Bracha {
             quorums,
             bug,
             send_phase: SendPhase::new(),
@@ -92,7 +92,7 @@ impl<P> DoubleEcho<P> {
     }
 }
 
-impl<P: Payload> Protocol for DoubleEcho<P> {
+impl<P: Payload> Protocol for Bracha<P> {
     type Offers = MulticastPort<P, ByzantineReliable>;
     type Needs = Link<DoubleEchoMessage<P>, Authenticated>;
     type Timer = Never;
@@ -112,7 +112,7 @@ impl<P: Payload> Protocol for DoubleEcho<P> {
     }
 }
 
-impl<P: Payload> DoubleEcho<P> {
+impl<P: Payload> Bracha<P> {
     fn on_multicast(&mut self, payload: P, fx: &mut impl Effects<Self>) {
         let id = self.send_phase.next_id(fx.me());
         fx.send(Group::All, DoubleEchoMessage::Send { id, payload });
@@ -158,14 +158,14 @@ impl<P: Payload> DoubleEcho<P> {
     UNKNOWN_SENDER,
     ready_amplified = "a node sent READY after more than f READY messages, without a quorum of echoes"
 )]
-pub struct DoubleEchoSettings {
+pub struct BrachaSettings {
     #[setting(flatten)]
     quorums: Quorums,
     /// Bug to plant in the protocol.
     bug: Option<Bug>,
 }
 
-impl ProtocolSpec for DoubleEchoSettings {
+impl ProtocolSpec for BrachaSettings {
     const INFO: ProtocolInfo = ProtocolInfo {
         name: "Bracha",
         description: "Byzantine reliable multicast (double echo)",
@@ -179,7 +179,7 @@ impl ProtocolSpec for DoubleEchoSettings {
             kinds: &[],
         }]),
         source: "CGR 3.18; Bracha 1987",
-        layers: &["DoubleEcho"],
+        layers: &["Bracha"],
         fault_model: FaultModel::Byzantine,
         ..ProtocolInfo::DEFAULT
     };
@@ -192,7 +192,7 @@ impl ProtocolSpec for DoubleEchoSettings {
     }
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {
-        DoubleEcho::new(self.quorums, self.bug)
+        Bracha::new(self.quorums, self.bug)
     }
 }
 
@@ -202,7 +202,7 @@ mod tests {
     use alloc::vec::Vec;
     use kernel::test_harness::TestHarness;
 
-    type Layer = DoubleEcho<u8>;
+    type Layer = Bracha<u8>;
     type Message = DoubleEchoMessage<u8>;
 
     const ID: MsgId = MsgId::new(NodeId(1), 0);
@@ -210,7 +210,7 @@ mod tests {
     /// Returns a harness for process 0 of 4 with f = 1. Three `Echo` or two `Ready` messages trigger `Ready`, and three
     /// `Ready` messages trigger delivery.
     fn setup(bug: Option<Bug>) -> TestHarness<Layer> {
-        let mut harness = TestHarness::new(DoubleEcho::new(Quorums::new(None, None), bug));
+        let mut harness = TestHarness::new(Bracha::new(Quorums::new(None, None), bug));
         harness.as_node(NodeId(0), 4).boot();
         harness
     }
@@ -307,7 +307,7 @@ mod tests {
                 receive(&mut harness, from, msg.clone());
             }
         }
-        let mut expected = DoubleEcho::new(Quorums::new(None, None), None);
+        let mut expected = Bracha::new(Quorums::new(None, None), None);
         expected.send_phase.sent_echo.insert(ID);
         expected.echoes.close(ID);
         expected.readies.close(ID);

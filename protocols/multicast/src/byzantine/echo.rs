@@ -105,12 +105,12 @@ impl<P: Payload> AuthenticatedEcho<P> {
 /// The settings of `AuthenticatedEcho`.
 #[derive(Clone, Copy, Debug, macros::Settings)]
 #[marks(WRONG_SENDER, UNKNOWN_SENDER)]
-pub struct EchoSettings {
+pub struct AuthenticatedEchoSettings {
     #[setting(flatten)]
     quorums: Quorums,
 }
 
-impl ProtocolSpec for EchoSettings {
+impl ProtocolSpec for AuthenticatedEchoSettings {
     const INFO: ProtocolInfo = ProtocolInfo {
         name: "AuthenticatedEcho",
         description: "Byzantine consistent multicast with a quorum of echoes",

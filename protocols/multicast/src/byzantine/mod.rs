@@ -10,6 +10,6 @@ mod send_phase;
 mod signed_echo;
 mod votes;
 
-pub use double_echo::{Bug as DoubleEchoBug, DoubleEcho, DoubleEchoMessage, DoubleEchoSettings};
-pub use echo::{AuthenticatedEcho, EchoMessage, EchoSettings};
+pub use double_echo::{Bracha, BrachaSettings, Bug as DoubleEchoBug, DoubleEchoMessage};
+pub use echo::{AuthenticatedEcho, AuthenticatedEchoSettings, EchoMessage};
 pub use signed_echo::{SignedEcho, SignedEchoMessage, SignedEchoSettings};

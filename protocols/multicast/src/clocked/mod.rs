@@ -7,4 +7,4 @@ pub mod property;
 mod timestamping;
 
 pub use port::{Clocked, Indication, Request, Timed};
-pub use timestamping::{ClockedSettings, Timestamping};
+pub use timestamping::{ClockedMulticast, ClockedMulticastSettings};

@@ -2,6 +2,9 @@
 
 use alloc::vec::Vec;
 
+use alloc::collections::BTreeMap;
+
+use super::Indication;
 use base::clock::AnyTime;
 use base::property_table::build_property_specs;
 use kernel::id::NodeId;
@@ -9,6 +12,7 @@ use kernel::port_spec::PayloadScope;
 use kernel::port_spec::{PortSpec, PropertySpec};
 use kernel::settings::Variation;
 use kernel::text::Text;
+use serde::Serialize;
 
 use crate::clocked::property::{assertable, checker};
 use crate::clocked::{Clocked, Request};
@@ -20,13 +24,13 @@ type Unclocked = MulticastPort<Text, BestEffort>;
 #[derive(macros::Settings)]
 pub enum Operation {
     /// Send a message to the whole group.
-    #[setting(positional)]
+    #[setting(omit_names)]
     Multicast {
         /// Message payload.
         payload: Text,
     },
     /// Send a message to one node.
-    #[setting(positional)]
+    #[setting(omit_names)]
     Send {
         /// Destination node.
         to: NodeId,
@@ -34,7 +38,7 @@ pub enum Operation {
         message: Text,
     },
     /// Record a local event.
-    #[setting(positional)]
+    #[setting(omit_names)]
     Local {
         /// Name of the local event.
         label: Text,
@@ -44,7 +48,42 @@ pub enum Operation {
 impl PortSpec for Clocked<Text, AnyTime, BestEffort> {
     type Operation = Operation;
 
+    const RESULT_KINDS: &'static [&'static str] = &["Delivered", "Received", "Local"];
+
     const SAMPLE_OPERATIONS: &'static [Variation] = Unclocked::SAMPLE_OPERATIONS;
+
+    fn output_fields(indication: &Indication<Text, AnyTime>) -> impl Serialize {
+        #[derive(Serialize)]
+        #[serde(untagged)]
+        enum Time<'a> {
+            Count(u64),
+            Vector(BTreeMap<NodeId, u32>),
+            Other(&'a AnyTime),
+        }
+
+        #[derive(Serialize)]
+        struct Fields<'a> {
+            payload: &'a Text,
+            #[serde(skip_serializing_if = "Option::is_none")]
+            origin: Option<NodeId>,
+            timestamp: Time<'a>,
+        }
+
+        let (payload, origin) = match indication {
+            Indication::Multicast(it) | Indication::Sent(it) | Indication::Local(it) => {
+                (&it.payload, None)
+            }
+            Indication::Delivered { message, .. } | Indication::Received { message, .. } => {
+                (&message.payload, Some(message.origin))
+            }
+        };
+        let timestamp = match indication.timestamp() {
+            AnyTime::Lamport(time) => Time::Count(time.count),
+            AnyTime::Vector(time) => Time::Vector(time.entries().collect()),
+            other => Time::Other(other),
+        };
+        Fields { payload, origin, timestamp }
+    }
 
     fn request(operation: Operation) -> Self::Request {
         match operation {

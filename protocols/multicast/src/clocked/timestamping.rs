@@ -11,10 +11,9 @@
 //! Limitations: the clock is not persisted. After a restart, a process's timestamps are inconsistent with those of its
 //! earlier events.
 
-use alloc::string::ToString;
 use core::marker::PhantomData;
 
-use base::clock::{AnyClock, AnyTime, Clock, ClockKind};
+use base::clock::{AnyClock, AnyTime, Clock, ClockKind, Timestamp};
 use base::link::IdentityLink;
 use kernel::prelude::*;
 use kernel::property::Ignored;
@@ -22,29 +21,29 @@ use kernel::protocol::StateSummary;
 use kernel::text::Text;
 
 use crate::clocked::{Clocked, Indication, Request, Timed};
-use crate::{Basic, BestEffort, Deliver, Multicast, MulticastPort};
+use crate::{BestEffort, BestEffortMulticast, Deliver, Multicast, MulticastPort};
 
 /// The timestamping layer of one process.
 ///
 /// If the clock could not have produced a message's timestamp, the layer drops the message and records the mark
 /// `timestamp_rejected`.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct Timestamping<C: Clock, P, G> {
+pub struct ClockedMulticast<C: Clock, P, G> {
     clock: C,
-    /// The timestamp of the last event, for the state summary.
-    last: Ignored<Option<C::Time>>,
+    /// The timestamp of the last event and the number of nodes, for the state summary.
+    last: Ignored<Option<(C::Time, u32)>>,
     multicast: PhantomData<fn() -> (P, G)>,
 }
 
-impl<C: Clock, P, G> Timestamping<C, P, G> {
+impl<C: Clock, P, G> ClockedMulticast<C, P, G> {
     /// Creates the layer with the given clock. All processes must use the same kind of clock.
     #[must_use]
     pub const fn new(clock: C) -> Self {
-        Timestamping { clock, last: Ignored(None), multicast: PhantomData }
+        ClockedMulticast { clock, last: Ignored(None), multicast: PhantomData }
     }
 }
 
-impl<C: Clock, P: Payload, G: Guarantee> Protocol for Timestamping<C, P, G> {
+impl<C: Clock, P: Payload, G: Guarantee> Protocol for ClockedMulticast<C, P, G> {
     type Offers = Clocked<P, C::Time, G>;
     type Needs = EitherPort<Link<Timed<P, C::Time>, Reliable>, MulticastPort<Timed<P, C::Time>, G>>;
     type Timer = Never;
@@ -69,15 +68,16 @@ impl<C: Clock, P: Payload, G: Guarantee> Protocol for Timestamping<C, P, G> {
     }
 
     fn state_summary(&self) -> Option<StateSummary> {
-        Some(StateSummary { phase: "", detail: self.last.0.as_ref()?.to_string() })
+        let (time, nodes) = self.last.0.as_ref()?;
+        Some(StateSummary { detail: time.to_text(*nodes), ..StateSummary::default() })
     }
 }
 
-impl<C: Clock, P: Payload, G: Guarantee> Timestamping<C, P, G> {
+impl<C: Clock, P: Payload, G: Guarantee> ClockedMulticast<C, P, G> {
     fn on_request(&mut self, request: Request<P>, fx: &mut impl Effects<Self>) {
         let me = fx.me();
         let at = self.clock.tick(me, || fx.now());
-        self.last.0 = Some(at.clone());
+        self.last.0 = Some((at.clone(), fx.nodes()));
         // Report a send event first, because the lower layer may deliver the message synchronously.
         match request {
             Request::Multicast(Multicast(payload)) => {
@@ -110,7 +110,7 @@ impl<C: Clock, P: Payload, G: Guarantee> Timestamping<C, P, G> {
             return None;
         }
         let timestamp = self.clock.receive(me, &sent, || fx.now());
-        self.last.0 = Some(timestamp.clone());
+        self.last.0 = Some((timestamp.clone(), fx.nodes()));
         Some((Deliver { origin, payload }, timestamp, sent))
     }
 }
@@ -119,7 +119,7 @@ impl<C: Clock, P: Payload, G: Guarantee> Timestamping<C, P, G> {
 #[derive(Clone, Copy, Debug, macros::Settings)]
 #[marks(timestamp_rejected = "a message had an invalid timestamp, or one beyond `max_offset`")]
 #[settings(validate = Self::validate)]
-pub struct ClockedSettings {
+pub struct ClockedMulticastSettings {
     /// Clock that timestamps events: Lamport, vector, matrix, hybrid logical or wall clock.
     #[setting(default = Vector, vary = [Matrix])]
     clock: ClockKind,
@@ -128,7 +128,7 @@ pub struct ClockedSettings {
     max_offset: Option<SimDuration>,
 }
 
-impl ClockedSettings {
+impl ClockedMulticastSettings {
     fn validate(&self, reader: &dyn Reader) {
         if self.max_offset.is_some() && self.clock != ClockKind::Hybrid {
             let title = "only hybrid logical clocks have a maximum offset";
@@ -137,13 +137,13 @@ impl ClockedSettings {
     }
 }
 
-impl ProtocolSpec for ClockedSettings {
+impl ProtocolSpec for ClockedMulticastSettings {
     const INFO: ProtocolInfo = ProtocolInfo {
         name: "ClockedMulticast",
         description: "multicasts, point-to-point messages and local events with logical timestamps",
         messages: MessageComplexity::Exact(&[MessageCost::new("n-1", "n", "1")]),
         source: "Lamport 1978; Fidge 1988, Mattern 1989; Kulkarni et al. 2014",
-        layers: &["Timestamping", "Basic"],
+        layers: &["ClockedMulticast", "BestEffortMulticast"],
         ..ProtocolInfo::DEFAULT
     };
     type Port = Clocked<Text, AnyTime, BestEffort>;
@@ -155,7 +155,7 @@ impl ProtocolSpec for ClockedSettings {
             AnyClock::Hybrid(clock) => AnyClock::Hybrid(clock.with_max_offset(self.max_offset)),
             clock => clock,
         };
-        Timestamping::new(clock).over(IdentityLink::new().beside(Basic::new()))
+        ClockedMulticast::new(clock).over(IdentityLink::new().beside(BestEffortMulticast::new()))
     }
 }
 
@@ -178,7 +178,7 @@ mod tests {
     #[test]
     fn multicast_and_delivery_advance_the_clock() {
         let mut harness =
-            TestHarness::new(Timestamping::<_, u8, BestEffort>::new(LamportClock::new()));
+            TestHarness::new(ClockedMulticast::<_, u8, BestEffort>::new(LamportClock::new()));
         let timestamped = |at, payload| Timed { at, payload };
         let sent = harness.boot().request(Request::Multicast(Multicast(5))).effects();
         let first = timestamped(timestamp(1, 0), 5);
@@ -200,7 +200,7 @@ mod tests {
     #[test]
     fn rejects_timestamp_of_another_clock_kind() {
         let clock = AnyClock::new(ClockKind::Vector);
-        let mut harness = TestHarness::new(Timestamping::<_, u8, BestEffort>::new(clock));
+        let mut harness = TestHarness::new(ClockedMulticast::<_, u8, BestEffort>::new(clock));
         let at = AnyTime::Lamport(timestamp(1, 1));
         let payload = Timed { at, payload: 7 };
         let origin = NodeId(1);

@@ -17,7 +17,6 @@ use crate::group::{GroupCommunication, GroupMessage, GroupRequest, Mode};
 #[derive(macros::Settings)]
 pub enum Operation {
     /// Send a message to the whole group.
-    #[setting(shorthand)]
     Multicast {
         /// Message payload.
         payload: Text,
@@ -25,7 +24,6 @@ pub enum Operation {
         group: Option<Text>,
     },
     /// Send a message to one member of the group.
-    #[setting(shorthand)]
     Anycast {
         /// Message payload.
         payload: Text,
@@ -38,6 +36,8 @@ pub enum Operation {
 
 impl PortSpec for GroupCommunication {
     type Operation = Operation;
+
+    const RESULT_KINDS: &'static [&'static str] = &["Deliver"];
 
     const SAMPLE_OPERATIONS: &'static [Variation] =
         &[Variation::of(&[r#"Multicast("extra {n}")"#, r#"Anycast("extra {n}")"#, "Elect"])];

@@ -101,7 +101,7 @@ pub enum RepairSource {
     gap_skipped = "a receiver skipped a missing message that is older than the history",
     peer_retransmitted = "a receiver retransmitted a message on behalf of the sender"
 )]
-pub struct Settings {
+pub struct IpMulticastSettings {
     /// Repair method: NACKs to the sender, NACKs to all peers, or positive acknowledgments.
     #[setting(default = Nacks, vary = [Peers, Acks], from = RepairMethod, map = repair.into())]
     pub repair: RepairMode,
@@ -141,7 +141,7 @@ pub enum Timer {
 /// when it abandons a missing message, and `peer_retransmitted` when it retransmits a message for another sender.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct IpMulticast<P, Q> {
-    settings: Settings,
+    settings: IpMulticastSettings,
     /// Number of messages that this process has multicast, which is also the next sequence number.
     next_seq: u32,
     /// This process's recent messages. With ACK-based repair, the buffer holds only messages that are not fully
@@ -170,7 +170,7 @@ struct BufferedMessage<P> {
 impl<P, Q> IpMulticast<P, Q> {
     /// Creates the layer with empty buffers.
     #[must_use]
-    pub const fn new(settings: Settings) -> Self {
+    pub const fn new(settings: IpMulticastSettings) -> Self {
         IpMulticast {
             settings,
             next_seq: 0,
@@ -493,7 +493,7 @@ fn repair_target(turn: u32, sender: NodeId, me: NodeId, nodes: u32) -> NodeId {
     )
 }
 
-impl ProtocolSpec for Settings {
+impl ProtocolSpec for IpMulticastSettings {
     const INFO: ProtocolInfo = ProtocolInfo {
         name: "IpMulticast",
         description: "reliable IP multicast with NACK or ACK repair",

@@ -14,7 +14,8 @@ const REPORT_DELAY_US: u32 = 250_000;
 type Layer = IpMulticast<u8, FairLoss>;
 
 fn setup(repair: RepairMode, history: u32) -> TestHarness<Layer> {
-    let mut harness = TestHarness::new(Layer::new(Settings { repair, period: PERIOD, history }));
+    let mut harness =
+        TestHarness::new(Layer::new(IpMulticastSettings { repair, period: PERIOD, history }));
     harness.choices(&[REPORT_DELAY_US; 32]);
     harness
 }

@@ -39,7 +39,7 @@ pub struct CausalPastMessage<P> {
 
 /// The no-waiting causal multicast layer of one process, over a multicast with guarantee `G`.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct CausalPast<P, G> {
+pub struct CausalPastMulticast<P, G> {
     ids: MsgIdGenerator,
     delivered: SeenSet,
     /// The messages that this process has multicast or delivered, in order.
@@ -47,11 +47,11 @@ pub struct CausalPast<P, G> {
     guarantee: PhantomData<fn() -> G>,
 }
 
-impl<P, G> CausalPast<P, G> {
+impl<P, G> CausalPastMulticast<P, G> {
     /// Creates the layer with an empty causal past.
     #[must_use]
     pub const fn new() -> Self {
-        CausalPast {
+        CausalPastMulticast {
             ids: MsgIdGenerator::new(),
             delivered: SeenSet::new(),
             past: Vec::new(),
@@ -60,13 +60,13 @@ impl<P, G> CausalPast<P, G> {
     }
 }
 
-impl<P, G> Default for CausalPast<P, G> {
+impl<P, G> Default for CausalPastMulticast<P, G> {
     fn default() -> Self {
-        CausalPast::new()
+        CausalPastMulticast::new()
     }
 }
 
-impl<P: Payload, G: AtLeast<Reliable>> Protocol for CausalPast<P, G> {
+impl<P: Payload, G: AtLeast<Reliable>> Protocol for CausalPastMulticast<P, G> {
     type Offers = MulticastPort<P, CausalOrder>;
     type Needs = MulticastPort<CausalPastMessage<P>, G>;
     type Timer = Never;
@@ -82,7 +82,7 @@ impl<P: Payload, G: AtLeast<Reliable>> Protocol for CausalPast<P, G> {
     }
 }
 
-impl<P: Payload, G: AtLeast<Reliable>> CausalPast<P, G> {
+impl<P: Payload, G: AtLeast<Reliable>> CausalPastMulticast<P, G> {
     fn on_multicast(&mut self, payload: P, fx: &mut impl Effects<Self>) {
         let id = self.ids.next(fx.me());
         let message = DataMessage { id, payload };
@@ -121,19 +121,19 @@ impl<P: Payload, G: AtLeast<Reliable>> CausalPast<P, G> {
     WRONG_MULTICAST_PROTOCOL,
     DELIVERED_VIA_RELAY
 )]
-pub struct CausalPastSettings {
+pub struct CausalPastMulticastSettings {
     /// Underlying multicast protocol.
     #[setting(name = "over", default = Eager)]
     multicast: MulticastKind,
 }
 
-impl ProtocolSpec for CausalPastSettings {
+impl ProtocolSpec for CausalPastMulticastSettings {
     const INFO: ProtocolInfo = ProtocolInfo {
         name: "CausalPastMulticast",
         description: "causal multicast that piggybacks the causal past",
         messages: MessageComplexity::Exact(COSTS),
         source: "CGR 3.13",
-        layers: &["CausalPast", MULTICAST_LAYER],
+        layers: &["CausalPastMulticast", MULTICAST_LAYER],
         ..ProtocolInfo::DEFAULT
     };
     type Port = MulticastPort<Text, CausalOrder>;
@@ -145,7 +145,7 @@ impl ProtocolSpec for CausalPastSettings {
     }
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {
-        CausalPast::<_, Reliable>::new().over(AnyMulticast::new(self.multicast))
+        CausalPastMulticast::<_, Reliable>::new().over(AnyMulticast::new(self.multicast))
     }
 }
 
@@ -154,7 +154,7 @@ mod tests {
     use super::*;
     use kernel::test_harness::TestHarness;
 
-    type Layer = CausalPast<char, Reliable>;
+    type Layer = CausalPastMulticast<char, Reliable>;
 
     fn data_message(origin: u32, seq: u32, payload: char) -> DataMessage<char> {
         let origin = NodeId(origin);

@@ -51,7 +51,7 @@ impl<P: fmt::Display> fmt::Display for VectorClockMessage<P> {
 
 /// The waiting causal multicast layer of one process, over a multicast with guarantee `G`.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct CausalWaiting<P, G> {
+pub struct CausalMulticast<P, G> {
     /// Number of messages that this process has multicast (`lsn` in the book).
     next_seq: u32,
     /// Number of messages delivered from each process (the vector clock `V` in the book).
@@ -67,11 +67,11 @@ struct Pending<P> {
     data: VectorClockMessage<P>,
 }
 
-impl<P, G> CausalWaiting<P, G> {
+impl<P, G> CausalMulticast<P, G> {
     /// Creates the layer with no pending messages.
     #[must_use]
     pub const fn new() -> Self {
-        CausalWaiting {
+        CausalMulticast {
             next_seq: 0,
             delivered: Vec::new(),
             pending: Vec::new(),
@@ -80,13 +80,13 @@ impl<P, G> CausalWaiting<P, G> {
     }
 }
 
-impl<P, G> Default for CausalWaiting<P, G> {
+impl<P, G> Default for CausalMulticast<P, G> {
     fn default() -> Self {
-        CausalWaiting::new()
+        CausalMulticast::new()
     }
 }
 
-impl<P: Payload, G: AtLeast<Reliable>> Protocol for CausalWaiting<P, G> {
+impl<P: Payload, G: AtLeast<Reliable>> Protocol for CausalMulticast<P, G> {
     type Offers = MulticastPort<P, CausalOrder>;
     type Needs = MulticastPort<VectorClockMessage<P>, G>;
     type Timer = Never;
@@ -102,7 +102,7 @@ impl<P: Payload, G: AtLeast<Reliable>> Protocol for CausalWaiting<P, G> {
     }
 }
 
-impl<P: Payload, G: AtLeast<Reliable>> CausalWaiting<P, G> {
+impl<P: Payload, G: AtLeast<Reliable>> CausalMulticast<P, G> {
     fn on_multicast(&mut self, payload: P, fx: &mut impl Effects<Self>) {
         let mut vector_clock = self.delivered.clone();
         vector_clock[fx.me().index()] = self.next_seq;
@@ -153,19 +153,19 @@ impl<P: Payload, G: AtLeast<Reliable>> CausalWaiting<P, G> {
     WRONG_MULTICAST_PROTOCOL,
     DELIVERED_VIA_RELAY
 )]
-pub struct CausalWaitingSettings {
+pub struct CausalMulticastSettings {
     /// Underlying multicast protocol.
     #[setting(name = "over", default = Eager)]
     multicast: MulticastKind,
 }
 
-impl ProtocolSpec for CausalWaitingSettings {
+impl ProtocolSpec for CausalMulticastSettings {
     const INFO: ProtocolInfo = ProtocolInfo {
         name: "CausalMulticast",
         description: "causal multicast with vector clocks",
         messages: MessageComplexity::Exact(COSTS),
         source: "CGR 3.15",
-        layers: &["CausalWaiting", MULTICAST_LAYER],
+        layers: &["CausalMulticast", MULTICAST_LAYER],
         ..ProtocolInfo::DEFAULT
     };
     type Port = MulticastPort<Text, CausalOrder>;
@@ -177,7 +177,7 @@ impl ProtocolSpec for CausalWaitingSettings {
     }
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {
-        CausalWaiting::<_, Reliable>::new().over(AnyMulticast::new(self.multicast))
+        CausalMulticast::<_, Reliable>::new().over(AnyMulticast::new(self.multicast))
     }
 }
 
@@ -186,7 +186,7 @@ mod tests {
     use super::*;
     use kernel::test_harness::TestHarness;
 
-    type Layer = CausalWaiting<char, Reliable>;
+    type Layer = CausalMulticast<char, Reliable>;
 
     fn data(
         origin: u32,

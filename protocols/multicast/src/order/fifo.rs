@@ -40,7 +40,7 @@ pub struct FifoMessage<P> {
 
 /// The FIFO multicast layer of one process, over a multicast with guarantee `G`.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct FifoBySequence<P, G> {
+pub struct FifoMulticast<P, G> {
     /// Sequence number of the next local multicast (`lsn` in the book).
     next_seq: u32,
     origins: BTreeMap<NodeId, HoldBackQueue<P>>,
@@ -56,21 +56,21 @@ struct HoldBackQueue<P> {
     pending: BTreeMap<u32, P>,
 }
 
-impl<P, G> FifoBySequence<P, G> {
+impl<P, G> FifoMulticast<P, G> {
     /// Creates the layer with no pending messages.
     #[must_use]
     pub const fn new() -> Self {
-        FifoBySequence { next_seq: 0, origins: BTreeMap::new(), guarantee: PhantomData }
+        FifoMulticast { next_seq: 0, origins: BTreeMap::new(), guarantee: PhantomData }
     }
 }
 
-impl<P, G> Default for FifoBySequence<P, G> {
+impl<P, G> Default for FifoMulticast<P, G> {
     fn default() -> Self {
-        FifoBySequence::new()
+        FifoMulticast::new()
     }
 }
 
-impl<P: Payload, G: AtLeast<Reliable>> Protocol for FifoBySequence<P, G> {
+impl<P: Payload, G: AtLeast<Reliable>> Protocol for FifoMulticast<P, G> {
     type Offers = MulticastPort<P, FifoOrder>;
     type Needs = MulticastPort<FifoMessage<P>, G>;
     type Timer = Never;
@@ -90,7 +90,7 @@ impl<P: Payload, G: AtLeast<Reliable>> Protocol for FifoBySequence<P, G> {
     }
 }
 
-impl<P: Payload, G: AtLeast<Reliable>> FifoBySequence<P, G> {
+impl<P: Payload, G: AtLeast<Reliable>> FifoMulticast<P, G> {
     fn on_data(&mut self, origin: NodeId, data: FifoMessage<P>, fx: &mut impl Effects<Self>) {
         let queue = self
             .origins
@@ -119,19 +119,19 @@ impl<P: Payload, G: AtLeast<Reliable>> FifoBySequence<P, G> {
     WRONG_MULTICAST_PROTOCOL,
     DELIVERED_VIA_RELAY
 )]
-pub struct FifoSettings {
+pub struct FifoMulticastSettings {
     /// Underlying multicast protocol.
     #[setting(name = "over", default = Eager)]
     multicast: MulticastKind,
 }
 
-impl ProtocolSpec for FifoSettings {
+impl ProtocolSpec for FifoMulticastSettings {
     const INFO: ProtocolInfo = ProtocolInfo {
         name: "FifoMulticast",
         description: "FIFO multicast with sequence numbers",
         messages: MessageComplexity::Exact(COSTS),
         source: "CGR 3.12",
-        layers: &["FifoBySequence", MULTICAST_LAYER],
+        layers: &["FifoMulticast", MULTICAST_LAYER],
         ..ProtocolInfo::DEFAULT
     };
     type Port = MulticastPort<Text, FifoOrder>;
@@ -143,7 +143,7 @@ impl ProtocolSpec for FifoSettings {
     }
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {
-        FifoBySequence::<_, Reliable>::new().over(AnyMulticast::new(self.multicast))
+        FifoMulticast::<_, Reliable>::new().over(AnyMulticast::new(self.multicast))
     }
 }
 
@@ -156,13 +156,13 @@ mod tests {
         Deliver { origin: NodeId(origin), payload: FifoMessage { seq, payload } }
     }
 
-    fn deliver_effect(origin: u32, payload: char) -> Effect<FifoBySequence<char, Reliable>> {
+    fn deliver_effect(origin: u32, payload: char) -> Effect<FifoMulticast<char, Reliable>> {
         Effect::Indicate(Deliver { origin: NodeId(origin), payload })
     }
 
     #[test]
     fn assigns_consecutive_sequence_numbers() {
-        let mut harness = TestHarness::new(FifoBySequence::<char, Reliable>::new());
+        let mut harness = TestHarness::new(FifoMulticast::<char, Reliable>::new());
         for (seq, payload) in [(0, 'a'), (1, 'b')] {
             assert_eq!(
                 harness.request(Multicast(payload)).effects(),
@@ -174,7 +174,7 @@ mod tests {
     /// FRB5 (FIFO delivery): out-of-order messages are held back, independently for each sender.
     #[test]
     fn holds_back_out_of_order_messages() {
-        let mut harness = TestHarness::new(FifoBySequence::<char, Reliable>::new());
+        let mut harness = TestHarness::new(FifoMulticast::<char, Reliable>::new());
         assert_eq!(harness.indication(data(1, 1, 'b')).effects(), []);
         assert_eq!(harness.indication(data(1, 2, 'c')).effects(), []);
         assert_eq!(harness.marks(), ["fifo_waited", "fifo_waited"]);
@@ -187,7 +187,7 @@ mod tests {
 
     #[test]
     fn rejects_old_and_maximum_sequence_numbers() {
-        let mut harness = TestHarness::new(FifoBySequence::<char, Reliable>::new());
+        let mut harness = TestHarness::new(FifoMulticast::<char, Reliable>::new());
         harness.indication(data(1, 0, 'a')).effects();
         for seq in [0, u32::MAX] {
             assert_eq!(harness.indication(data(1, seq, 'z')).effects(), []);

@@ -74,7 +74,7 @@ const PRIORITY_LIMIT: u32 = u32::MAX / 2;
 
 /// The ISIS total-order multicast layer of one process, over a link and a multicast with guarantee `G`.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct Isis<P, G> {
+pub struct IsisMulticast<P, G> {
     /// Sequence number of the next local multicast.
     next_seq: u32,
     /// The highest number among this process's own proposals and the final priorities that it has received.
@@ -104,11 +104,11 @@ struct QueuedMessage<P> {
     is_deliverable: bool,
 }
 
-impl<P, G> Isis<P, G> {
+impl<P, G> IsisMulticast<P, G> {
     /// Creates the layer with an empty hold-back queue.
     #[must_use]
     pub const fn new() -> Self {
-        Isis {
+        IsisMulticast {
             next_seq: 0,
             highest_priority: 0,
             proposals: BTreeMap::new(),
@@ -119,13 +119,13 @@ impl<P, G> Isis<P, G> {
     }
 }
 
-impl<P, G> Default for Isis<P, G> {
+impl<P, G> Default for IsisMulticast<P, G> {
     fn default() -> Self {
-        Isis::new()
+        IsisMulticast::new()
     }
 }
 
-impl<P: Payload, G: AtLeast<BestEffort>> Protocol for Isis<P, G> {
+impl<P: Payload, G: AtLeast<BestEffort>> Protocol for IsisMulticast<P, G> {
     type Offers = MulticastPort<P, TotalOrder>;
     type Needs = EitherPort<Link<PriorityProposal, Reliable>, MulticastPort<IsisMessage<P>, G>>;
     type Timer = Never;
@@ -158,7 +158,7 @@ impl<P: Payload, G: AtLeast<BestEffort>> Protocol for Isis<P, G> {
     }
 }
 
-impl<P: Payload, G: AtLeast<BestEffort>> Isis<P, G> {
+impl<P: Payload, G: AtLeast<BestEffort>> IsisMulticast<P, G> {
     fn on_data(&mut self, id: MsgId, payload: P, fx: &mut impl Effects<Self>) {
         if self.priorities.contains_key(&id) {
             return fx.mark("isis_rejected");
@@ -237,19 +237,22 @@ impl<P: Payload, G: AtLeast<BestEffort>> Isis<P, G> {
     WRONG_MULTICAST_PROTOCOL,
     DELIVERED_VIA_RELAY
 )]
-pub struct IsisSettings {
+pub struct IsisMulticastSettings {
     /// Underlying multicast protocol.
     #[setting(name = "over", default = BestEffort, vary = [Eager])]
     multicast: MulticastKind,
 }
 
-impl ProtocolSpec for IsisSettings {
+impl ProtocolSpec for IsisMulticastSettings {
     const INFO: ProtocolInfo = ProtocolInfo {
         name: "IsisMulticast",
         description: "total order multicast by agreed priorities (ISIS)",
         messages: MessageComplexity::Exact(&[MessageCost::new("3*(n-1)", "3*n", "3")]),
         source: "Birman, Joseph 1987",
-        layers: &["Isis", "IdentityLink beside Basic | Eager | MajorityAck"],
+        layers: &[
+            "IsisMulticast",
+            "IdentityLink beside BestEffortMulticast | EagerMulticast | UniformMajorityAck",
+        ],
         ..ProtocolInfo::DEFAULT
     };
     type Port = MulticastPort<Text, TotalOrder>;
@@ -261,7 +264,7 @@ impl ProtocolSpec for IsisSettings {
     }
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {
-        Isis::<_, BestEffort>::new()
+        IsisMulticast::<_, BestEffort>::new()
             .over(IdentityLink::new().beside(AnyMulticast::new(self.multicast)))
     }
 }
@@ -271,7 +274,7 @@ mod tests {
     use super::*;
     use kernel::test_harness::TestHarness;
 
-    type Layer = Isis<char, BestEffort>;
+    type Layer = IsisMulticast<char, BestEffort>;
 
     fn setup() -> TestHarness<Layer> {
         let mut harness = TestHarness::new(Layer::new());

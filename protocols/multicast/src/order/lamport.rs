@@ -54,7 +54,7 @@ struct OrderKey {
 
 /// The Lamport total-order multicast layer of one process.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct LamportOrder<P> {
+pub struct LamportMulticast<P> {
     clock: u64,
     /// The highest timestamp received from each process.
     latest_timestamps: Vec<u64>,
@@ -62,21 +62,21 @@ pub struct LamportOrder<P> {
     queue: BTreeMap<OrderKey, P>,
 }
 
-impl<P> LamportOrder<P> {
+impl<P> LamportMulticast<P> {
     /// Creates the layer with its clock at zero.
     #[must_use]
     pub const fn new() -> Self {
-        LamportOrder { clock: 0, latest_timestamps: Vec::new(), queue: BTreeMap::new() }
+        LamportMulticast { clock: 0, latest_timestamps: Vec::new(), queue: BTreeMap::new() }
     }
 }
 
-impl<P> Default for LamportOrder<P> {
+impl<P> Default for LamportMulticast<P> {
     fn default() -> Self {
-        LamportOrder::new()
+        LamportMulticast::new()
     }
 }
 
-impl<P: Payload> Protocol for LamportOrder<P> {
+impl<P: Payload> Protocol for LamportMulticast<P> {
     type Offers = MulticastPort<P, TotalOrder>;
     type Needs = Link<LamportOrderMessage<P>, Fifo>;
     type Timer = Never;
@@ -92,7 +92,7 @@ impl<P: Payload> Protocol for LamportOrder<P> {
     }
 }
 
-impl<P: Payload> LamportOrder<P> {
+impl<P: Payload> LamportMulticast<P> {
     fn on_multicast(&mut self, payload: P, fx: &mut impl Effects<Self>) {
         self.clock += 1;
         let (time, origin) = (self.clock, fx.me());
@@ -159,15 +159,15 @@ impl<P: Payload> LamportOrder<P> {
     lamport_out_of_order = "a message arrived out of timestamp order",
     lamport_rejected = "a message had an invalid timestamp"
 )]
-pub struct LamportOrderSettings;
+pub struct LamportMulticastSettings;
 
-impl ProtocolSpec for LamportOrderSettings {
+impl ProtocolSpec for LamportMulticastSettings {
     const INFO: ProtocolInfo = ProtocolInfo {
         name: "LamportMulticast",
         description: "total order multicast by Lamport timestamps",
         messages: MessageComplexity::Exact(&[MessageCost::new("n*(n-1)", "n*(n-1)", "2")]),
         source: "Lamport 1978",
-        layers: &["LamportOrder"],
+        layers: &["LamportMulticast"],
         ..ProtocolInfo::DEFAULT
     };
     type Port = MulticastPort<Text, TotalOrder>;
@@ -179,7 +179,7 @@ impl ProtocolSpec for LamportOrderSettings {
     }
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {
-        LamportOrder::new()
+        LamportMulticast::new()
     }
 }
 
@@ -188,7 +188,7 @@ mod tests {
     use super::*;
     use kernel::test_harness::TestHarness;
 
-    type Layer = LamportOrder<char>;
+    type Layer = LamportMulticast<char>;
 
     fn setup() -> TestHarness<Layer> {
         let mut harness = TestHarness::new(Layer::new());

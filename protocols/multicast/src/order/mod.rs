@@ -10,11 +10,12 @@ mod isis;
 mod lamport;
 mod sequencer;
 
-pub use causal_past::{CausalPast, CausalPastMessage, CausalPastSettings};
-pub use causal_waiting::{CausalWaiting, CausalWaitingSettings, VectorClockMessage};
-pub use fifo::{FifoBySequence, FifoMessage, FifoSettings};
-pub use isis::{Isis, IsisMessage, IsisSettings, Priority, PriorityProposal};
-pub use lamport::{LamportOrder, LamportOrderMessage, LamportOrderSettings};
+pub use causal_past::{CausalPastMessage, CausalPastMulticast, CausalPastMulticastSettings};
+pub use causal_waiting::{CausalMulticast, CausalMulticastSettings, VectorClockMessage};
+pub use fifo::{FifoMessage, FifoMulticast, FifoMulticastSettings};
+pub use isis::{IsisMessage, IsisMulticast, IsisMulticastSettings, Priority, PriorityProposal};
+pub use lamport::{LamportMulticast, LamportMulticastSettings, LamportOrderMessage};
 pub use sequencer::{
-    FixedSequencer, SequencerMulticast, SequencerSettings, SequencerUnicast, SequencerVariant,
+    SequencerMessage, SequencerMulticast, SequencerMulticastSettings, SequencerUnicast,
+    SequencerVariant,
 };

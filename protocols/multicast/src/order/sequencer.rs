@@ -60,7 +60,7 @@ pub enum SequencerUnicast<P> {
 
 /// A message that is multicast to all processes.
 #[payload]
-pub enum SequencerMulticast<P> {
+pub enum SequencerMessage<P> {
     /// A message with its sequence number (UB and UUB).
     #[display("Ordered{{#{seq} {payload} from {origin}}}")]
     Ordered {
@@ -91,7 +91,7 @@ pub enum SequencerMulticast<P> {
 
 /// The fixed-sequencer layer of one process, over a link and a multicast with guarantee `G`.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct FixedSequencer<P, G> {
+pub struct SequencerMulticast<P, G> {
     variant: SequencerVariant,
     sequencer: NodeId,
     /// The next sequence number to assign. Used only by the sequencer.
@@ -119,11 +119,11 @@ enum Slot<P> {
     Id(MsgId),
 }
 
-impl<P, G> FixedSequencer<P, G> {
+impl<P, G> SequencerMulticast<P, G> {
     /// Creates a layer that runs the given variant with `sequencer` as the sequencer.
     #[must_use]
     pub const fn new(variant: SequencerVariant, sequencer: NodeId) -> Self {
-        FixedSequencer {
+        SequencerMulticast {
             variant,
             sequencer,
             next_seq: 0,
@@ -138,10 +138,10 @@ impl<P, G> FixedSequencer<P, G> {
     }
 }
 
-impl<P: Payload, G: AtLeast<BestEffort>> Protocol for FixedSequencer<P, G> {
+impl<P: Payload, G: AtLeast<BestEffort>> Protocol for SequencerMulticast<P, G> {
     type Offers = MulticastPort<P, TotalOrder>;
     type Needs =
-        EitherPort<Link<SequencerUnicast<P>, Reliable>, MulticastPort<SequencerMulticast<P>, G>>;
+        EitherPort<Link<SequencerUnicast<P>, Reliable>, MulticastPort<SequencerMessage<P>, G>>;
     type Timer = Never;
     type Disk = ();
 
@@ -160,7 +160,7 @@ impl<P: Payload, G: AtLeast<BestEffort>> Protocol for FixedSequencer<P, G> {
     }
 }
 
-impl<P: Payload, G: AtLeast<BestEffort>> FixedSequencer<P, G> {
+impl<P: Payload, G: AtLeast<BestEffort>> SequencerMulticast<P, G> {
     fn on_multicast(&mut self, payload: P, fx: &mut impl Effects<Self>) {
         let sequencer = self.sequencer;
         match self.variant {
@@ -171,7 +171,7 @@ impl<P: Payload, G: AtLeast<BestEffort>> FixedSequencer<P, G> {
             }
             SequencerVariant::Bb => {
                 let id = self.ids.next(fx.me());
-                fx.request(Either::Right(Multicast(SequencerMulticast::Data { id, payload })));
+                fx.request(Either::Right(Multicast(SequencerMessage::Data { id, payload })));
             }
         }
     }
@@ -186,7 +186,7 @@ impl<P: Payload, G: AtLeast<BestEffort>> FixedSequencer<P, G> {
         match (request, self.variant) {
             (SequencerUnicast::Submit(payload), SequencerVariant::Ub) if is_sequencer => {
                 let seq = self.allocate_seq();
-                fx.request(Either::Right(Multicast(SequencerMulticast::Ordered {
+                fx.request(Either::Right(Multicast(SequencerMessage::Ordered {
                     seq,
                     origin: from,
                     payload,
@@ -204,7 +204,7 @@ impl<P: Payload, G: AtLeast<BestEffort>> FixedSequencer<P, G> {
                     .pop_front()
                     .expect("the match guard checked that a multicast is waiting");
                 let origin = fx.me();
-                fx.request(Either::Right(Multicast(SequencerMulticast::Ordered {
+                fx.request(Either::Right(Multicast(SequencerMessage::Ordered {
                     seq,
                     origin,
                     payload,
@@ -217,31 +217,29 @@ impl<P: Payload, G: AtLeast<BestEffort>> FixedSequencer<P, G> {
     fn on_deliver(
         &mut self,
         from: NodeId,
-        message: SequencerMulticast<P>,
+        message: SequencerMessage<P>,
         fx: &mut impl Effects<Self>,
     ) {
         let is_from_sequencer = from == self.sequencer;
         match (message, self.variant) {
-            (SequencerMulticast::Ordered { seq, origin, payload }, variant)
+            (SequencerMessage::Ordered { seq, origin, payload }, variant)
                 if variant == SequencerVariant::Ub && is_from_sequencer
                     || variant == SequencerVariant::Uub && origin == from =>
             {
                 self.enqueue(seq, Slot::Message { origin, payload }, fx);
             }
-            (SequencerMulticast::Data { id, payload }, SequencerVariant::Bb)
-                if id.origin == from =>
-            {
+            (SequencerMessage::Data { id, payload }, SequencerVariant::Bb) if id.origin == from => {
                 if !self.seen.insert(id) {
                     return;
                 }
                 self.data.insert(id, payload);
                 if fx.me() == self.sequencer {
                     let seq = self.allocate_seq();
-                    fx.request(Either::Right(Multicast(SequencerMulticast::Order { seq, id })));
+                    fx.request(Either::Right(Multicast(SequencerMessage::Order { seq, id })));
                 }
                 self.deliver(fx);
             }
-            (SequencerMulticast::Order { seq, id }, SequencerVariant::Bb) if is_from_sequencer => {
+            (SequencerMessage::Order { seq, id }, SequencerVariant::Bb) if is_from_sequencer => {
                 self.enqueue(seq, Slot::Id(id), fx);
             }
             _ => fx.mark("sequencer_rejected"),
@@ -290,7 +288,7 @@ impl<P: Payload, G: AtLeast<BestEffort>> FixedSequencer<P, G> {
 fn send_unicast<P, G>(
     to: NodeId,
     request: SequencerUnicast<P>,
-    fx: &mut impl Effects<FixedSequencer<P, G>>,
+    fx: &mut impl Effects<SequencerMulticast<P, G>>,
 ) where
     P: Payload,
     G: AtLeast<BestEffort>,
@@ -306,7 +304,7 @@ fn send_unicast<P, G>(
     WRONG_MULTICAST_PROTOCOL,
     DELIVERED_VIA_RELAY
 )]
-pub struct SequencerSettings {
+pub struct SequencerMulticastSettings {
     /// Variant: unicast to the sequencer, which multicasts (UB); multicast, then the sequencer multicasts the number
     /// (BB); or request a number, then multicast (UUB).
     #[setting(default = UB, vary = [BB, UUB])]
@@ -319,7 +317,7 @@ pub struct SequencerSettings {
     multicast: MulticastKind,
 }
 
-impl ProtocolSpec for SequencerSettings {
+impl ProtocolSpec for SequencerMulticastSettings {
     const INFO: ProtocolInfo = ProtocolInfo {
         name: "SequencerMulticast",
         description: "total order multicast with a fixed sequencer",
@@ -330,12 +328,15 @@ impl ProtocolSpec for SequencerSettings {
             MessageCost::new("n+1", "n+2", "3").arguments("variant: UUB"),
         ]),
         source: "Défago, Schiper, Urbán 2004",
-        layers: &["FixedSequencer", "IdentityLink beside Basic | Eager | MajorityAck"],
+        layers: &[
+            "SequencerMulticast",
+            "IdentityLink beside BestEffortMulticast | EagerMulticast | UniformMajorityAck",
+        ],
         fault_free_only: &["validity", "agreement"],
         ..ProtocolInfo::DEFAULT
     };
     type Port = MulticastPort<Text, TotalOrder>;
-    type Message = Either<SequencerUnicast<Text>, AnyMulticastMessage<SequencerMulticast<Text>>>;
+    type Message = Either<SequencerUnicast<Text>, AnyMulticastMessage<SequencerMessage<Text>>>;
     type Links = Reliable;
 
     fn fault_assumptions(&self, nodes: u32) -> FaultAssumptions {
@@ -349,7 +350,7 @@ impl ProtocolSpec for SequencerSettings {
 
     fn layers(self, _: NodeId) -> impl Layers<Self> {
         let multicast = AnyMulticast::new(self.multicast);
-        FixedSequencer::<_, BestEffort>::new(self.variant, self.sequencer)
+        SequencerMulticast::<_, BestEffort>::new(self.variant, self.sequencer)
             .over(IdentityLink::new().beside(multicast))
     }
 }
@@ -359,7 +360,7 @@ mod tests {
     use super::*;
     use kernel::test_harness::TestHarness;
 
-    type Layer = FixedSequencer<char, BestEffort>;
+    type Layer = SequencerMulticast<char, BestEffort>;
 
     fn setup(variant: SequencerVariant, me: u32) -> TestHarness<Layer> {
         let mut harness = TestHarness::new(Layer::new(variant, NodeId(0)));
@@ -374,7 +375,7 @@ mod tests {
 
     fn multicast_from(
         from: u32,
-        payload: SequencerMulticast<char>,
+        payload: SequencerMessage<char>,
     ) -> Ind<<Layer as Protocol>::Needs> {
         let origin = NodeId(from);
         Either::Right(Deliver { origin, payload })
@@ -385,7 +386,7 @@ mod tests {
         Effect::Request(Either::Left(Transmit { to, msg }))
     }
 
-    fn multicast_effect(payload: SequencerMulticast<char>) -> Effect<Layer> {
+    fn multicast_effect(payload: SequencerMessage<char>) -> Effect<Layer> {
         Effect::Request(Either::Right(Multicast(payload)))
     }
 
@@ -394,8 +395,8 @@ mod tests {
         Effect::Indicate(Deliver { origin, payload })
     }
 
-    fn ordered_message(seq: u32, origin: u32, payload: char) -> SequencerMulticast<char> {
-        SequencerMulticast::Ordered { seq, origin: NodeId(origin), payload }
+    fn ordered_message(seq: u32, origin: u32, payload: char) -> SequencerMessage<char> {
+        SequencerMessage::Ordered { seq, origin: NodeId(origin), payload }
     }
 
     const ID: MsgId = MsgId::new(NodeId(1), 0);
@@ -427,8 +428,8 @@ mod tests {
     /// In BB, the payload and its sequence number arrive separately and in either order.
     #[test]
     fn bb_sequencer_multicasts_sequence_numbers() {
-        let data = SequencerMulticast::Data { id: ID, payload: 'x' };
-        let order = SequencerMulticast::Order { seq: 0, id: ID };
+        let data = SequencerMessage::Data { id: ID, payload: 'x' };
+        let order = SequencerMessage::Order { seq: 0, id: ID };
         let effects = setup(SequencerVariant::Bb, 1).request(Multicast('x')).effects();
         assert_eq!(effects, [multicast_effect(data.clone())]);
         let sequencer_effects =
@@ -464,7 +465,7 @@ mod tests {
 
     #[test]
     fn rejects_invalid_sequencing_messages() {
-        let order = SequencerMulticast::Order { seq: 0, id: ID };
+        let order = SequencerMessage::Order { seq: 0, id: ID };
         let invalid = [
             (SequencerVariant::Ub, multicast_from(2, ordered_message(0, 2, 'x'))),
             (SequencerVariant::Ub, multicast_from(0, ordered_message(u32::MAX, 2, 'x'))),

@@ -129,7 +129,7 @@ impl Replica {
 )]
 pub struct CrdtSettings {
     /// Anti-entropy period. In each period, a replica sends its state to one neighbor, in round-robin order.
-    #[setting(default = "100ms", positive, vary = ["30ms", "60ms"])]
+    #[setting(name = "every", default = "100ms", positive, vary = ["30ms", "60ms"])]
     period: SimDuration,
     /// Bug to plant in the protocol.
     bug: Option<Bug>,

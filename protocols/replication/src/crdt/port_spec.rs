@@ -14,27 +14,27 @@ use crate::crdt::{Crdt, CrdtUpdate};
 #[derive(macros::Settings)]
 pub enum Operation {
     /// Increment the counter.
-    #[setting(positional)]
+    #[setting(omit_names)]
     Increment {
         /// Change of the counter.
         #[setting(range = 1..=u32::MAX)]
         amount: u32,
     },
     /// Decrement the counter.
-    #[setting(positional)]
+    #[setting(omit_names)]
     Decrement {
         /// Change of the counter.
         #[setting(range = 1..=u32::MAX)]
         amount: u32,
     },
     /// Add an element to the set.
-    #[setting(positional)]
+    #[setting(omit_names)]
     Add {
         /// Element of the set.
         element: Text,
     },
     /// Remove an element from the set.
-    #[setting(positional)]
+    #[setting(omit_names)]
     Remove {
         /// Element of the set.
         element: Text,

@@ -22,14 +22,12 @@ const CALLS_PER_CONNECTION: u32 = 100;
 #[settings(example = "")]
 pub(crate) enum Policy {
     /// Limits the time of the rest of the list, and propagates the remaining time to the server and its own calls.
-    #[setting(shorthand)]
     Deadline {
         /// Time limit.
         #[setting(positive)]
         after: SimDuration,
     },
     /// Limits the time of the rest of the list. The server does not learn the limit.
-    #[setting(shorthand)]
     Timeout {
         /// Time limit.
         #[setting(positive)]
@@ -40,30 +38,24 @@ pub(crate) enum Policy {
         then: OnTimeout,
     },
     /// Repeats the rest of the list after a retryable error. Before `Balance`, a retry goes to another host.
-    #[setting(shorthand)]
     Retry(Retry),
     /// Runs the rest of the list a second time, on another host, if the first run is slow.
-    #[setting(shorthand)]
     Hedge(HedgingPolicy),
     /// Fails immediately after repeated failures. After `Balance`, each host has its own circuit breaker.
-    #[setting(shorthand)]
     Breaker(CircuitBreakerSettings),
     /// Fails immediately if too many calls are in flight (bulkhead). After `Balance`, the limit applies per host.
-    #[setting(shorthand)]
     Limit {
         /// Maximum number of calls in flight.
         #[setting(range = 1..=MAX_COUNT)]
         calls: u32,
     },
     /// Selects a host. Before `Pool`, it balances requests. After `Pool`, it balances only new connections.
-    #[setting(shorthand)]
     Balance {
         /// Load balancing strategy.
         #[setting(from = Strategy, map = strategy.into())]
         strategy: LoadBalancing,
     },
     /// Waits for a connection from a pool. Without a pool, each request and response is a single datagram.
-    #[setting(shorthand)]
     Pool(PoolSettings),
 }
 
@@ -143,7 +135,6 @@ enum Strategy {
     /// A random host.
     Random,
     /// The host with the fewest calls in flight from this caller, among a random sample.
-    #[setting(shorthand)]
     Least {
         /// Number of hosts to sample.
         #[setting(default = 2, range = 1..=MAX_COUNT)]

@@ -146,11 +146,12 @@ impl<S: Service, T: Clone> Executor<S, T> {
         self.jobs.count()
     }
 
-    /// Describes the queue. The count is rounded, so that a long run has few distinct summaries.
+    /// Describes the requests in progress, including those that wait for a worker, a connection or a reply. The count is rounded, so that a long run has few distinct summaries.
     pub(crate) fn state_summary(&self) -> StateSummary {
-        let phase = match self.workers.waiting_count() {
-            0..10 => "short queue",
-            _ => "10 or more queued",
+        let phase = match self.in_flight() {
+            0..10 => "under 10 requests",
+            10..100 => "10 to 99 requests",
+            _ => "100 or more requests",
         };
         StateSummary { phase, ..StateSummary::default() }
     }

@@ -44,27 +44,27 @@ pub struct Invoke {
 #[settings(example = "")]
 pub enum Keys {
     /// The same key in every request.
-    #[setting(positional)]
+    #[setting(omit_names)]
     Constant {
         /// The key.
         key: u32,
     },
     /// All keys are equally likely.
-    #[setting(positional)]
+    #[setting(omit_names)]
     Random {
         /// Number of keys.
         #[setting(range = 1..=u32::MAX)]
         count: u32,
     },
     /// The keys in ascending order, repeatedly.
-    #[setting(positional)]
+    #[setting(omit_names)]
     Sequential {
         /// Number of keys.
         #[setting(range = 1..=u32::MAX)]
         count: u32,
     },
     /// The probability of the k-th key is proportional to 1 / k^exponent.
-    #[setting(positional)]
+    #[setting(omit_names)]
     Zipf {
         /// Number of keys.
         #[setting(range = 1..=100_000_000)]

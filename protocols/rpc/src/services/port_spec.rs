@@ -20,12 +20,13 @@ use crate::services::{Indication, Invoke, Keys, ServiceGraph};
 #[derive(macros::Settings)]
 pub enum Operation {
     /// Call an endpoint of a service.
-    #[setting(shorthand)]
     Call(Invoke),
 }
 
 impl PortSpec for ServiceGraph {
     type Operation = Operation;
+
+    const RESULT_KINDS: &'static [&'static str] = &["Finished"];
 
     const LABELED_METRICS: &'static [Metric] = METRICS;
 

@@ -12,7 +12,7 @@ use kernel::prelude::*;
 use macros::payload;
 use messaging::queue::{
     Broker, BrokerSettings, BrokerTimer, ConfirmMode, ConsumerMessage, Overflow, QueueChange,
-    QueueLimit, QueueOrdering, QueueSettings, QueueStore,
+    QueueConfig, QueueLimit, QueueOrdering, QueueStore,
 };
 use messaging::{Durability, MessageId, ProducerId, ProducerMessage, Publish};
 use serde::{Deserialize, Serialize};
@@ -115,7 +115,7 @@ impl QueueLayer {
     pub(super) fn new(store: Option<&Store>, node: NodeId) -> QueueLayer {
         let broker = match store {
             Some(&Store::Queue { visibility, .. }) => Some(Box::new(Broker::new(BrokerSettings {
-                queues: vec![QueueSettings { consumers: vec![node], ..QueueSettings::default() }],
+                queues: vec![QueueConfig { consumers: vec![node], ..QueueConfig::default() }],
                 routes: None,
                 durability: Durability::OnDisk,
                 flush_interval: None,

@@ -41,14 +41,12 @@ enum ServerKind {
     /// A new thread for each request. Creating it takes 20us of CPU time.
     ThreadPerRequest,
     /// A fixed pool of threads in one process.
-    #[setting(shorthand)]
     Threads {
         /// Number of threads.
         #[setting(range = 1..=MAX_COUNT)]
         count: u32,
     },
     /// A pool of single-threaded processes.
-    #[setting(shorthand)]
     Prefork {
         /// Maximum number of processes.
         #[setting(range = 1..=MAX_COUNT)]

@@ -84,7 +84,6 @@ pub(super) enum Sharding {
 pub(super) enum Store {
     /// An in-memory cache on each node, which evicts the least recently used entry. The optional handlers `get` and
     /// `set` define the cost of its commands.
-    #[setting(shorthand)]
     Lru {
         /// Maximum number of entries per node.
         #[setting(range = 1..=u32::MAX)]
@@ -98,7 +97,6 @@ pub(super) enum Store {
     },
     /// A durable queue on each node, which delivers each message at least once, with up to ten unacknowledged at a time.
     /// The optional handler `publish` defines its cost.
-    #[setting(shorthand)]
     Queue {
         /// Endpoint that consumes the messages. A successful response acknowledges a message.
         to: SpannedText,

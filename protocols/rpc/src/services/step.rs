@@ -11,19 +11,16 @@ use kernel::settings::SpannedText;
 #[settings(example = "")]
 pub(super) enum Step {
     /// Computes on a core.
-    #[setting(shorthand)]
     Cpu {
         /// CPU time.
         time: Sampler,
     },
     /// Waits for I/O. The request keeps its thread but not its core.
-    #[setting(shorthand)]
     Io {
         /// Waiting time.
         time: Sampler,
     },
     /// Calls an endpoint of another service with the request's key, and waits for the response.
-    #[setting(shorthand)]
     Call {
         /// Endpoint, as in `db.read`.
         endpoint: SpannedText,
@@ -32,7 +29,6 @@ pub(super) enum Step {
         size: u64,
     },
     /// Publishes a message with the request's key, and waits only until the queue has stored it.
-    #[setting(shorthand)]
     Publish {
         /// Service with `store: Queue(..)`.
         to: SpannedText,
@@ -40,7 +36,6 @@ pub(super) enum Step {
     /// Waits for the next message of a streaming request. Fails if the request has no more messages.
     Receive,
     /// Runs several steps concurrently and waits for all of them.
-    #[setting(shorthand)]
     Parallel {
         /// The branches, each of which is one step.
         steps: Vec<Step>,
@@ -92,7 +87,6 @@ pub(super) enum Step {
         ttl: Option<SimDuration>,
     },
     /// Reads the row from this service's database.
-    #[setting(shorthand)]
     Read {
         /// Whether the endpoint is served by the primary instead of the read replicas.
         #[setting(default = false)]
@@ -103,14 +97,12 @@ pub(super) enum Step {
     /// Reads up to 100 rows that have changed since the caller's last poll.
     Changes,
     /// Sets the size of the response body.
-    #[setting(shorthand)]
     Body {
         /// Size of the body.
         #[setting(size)]
         size: u64,
     },
     /// Sends one message of a streaming response. Blocks while the stream's window or the send buffer is full.
-    #[setting(shorthand)]
     Stream {
         /// Size of the message.
         #[setting(size)]

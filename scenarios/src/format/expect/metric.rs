@@ -192,6 +192,12 @@ impl AssertionParser<'_> {
         };
         let rest = self.range_at(index).end..end;
         let text = self.content[rest.clone()].trim().to_owned();
+        if let Some((_, range)) = self.tokens[index..]
+            .iter()
+            .find(|(token, range)| *token == Token::Name("and") && range.start < end)
+        {
+            return self.report_invalid(range, "write each assertion as its own string");
+        }
         let metric = info.name;
         let bound = match text.parse() {
             Ok(span) if info.unit == MetricUnit::Time => Threshold::Time(span),
@@ -261,7 +267,9 @@ impl AssertionParser<'_> {
                 names.extend(self.vocabulary.property_names());
             }
             let description = "not a metric, property or parameter";
-            self.vocabulary.unknown_name_error(self.source_span(range), name, description, &names)
+            self.vocabulary
+                .unknown_name_error(self.source_span(range), name, description, &names)
+                .note("to check a value that a node outputs, write `node 0 outputs (FIELD: VALUE)`")
         });
         None
     }

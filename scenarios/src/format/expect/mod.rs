@@ -3,6 +3,7 @@
 //! ```text
 //! always P          eventually P within T          sometimes P          METRIC op EXPR
 //! METRIC after T op EXPR          METRIC between T and T op EXPR          recovery(METRIC op EXPR) op T
+//! node N outputs PATTERN          every node outputs PATTERN N times within T
 //! ```
 //!
 //! Any assertion may end with `where EXPR`, which enables it only if the condition is true.
@@ -11,15 +12,18 @@
 //! `vocabulary.rs` resolves the names in them.
 
 mod metric;
+mod outputs;
 mod parser;
 mod vocabulary;
 
 use std::fmt;
+use std::sync::Arc;
 
 use kernel::time::SimDuration;
 
 use super::entry::{MetricInfo, MetricKind, MetricUnit};
 use crate::engine_builder::NodeScope;
+use crate::outputs::OutputExpectation;
 use crate::syntax::message_text::{closest_match, sanitize_input};
 use crate::syntax::source_span::SourceSpan;
 
@@ -69,6 +73,8 @@ pub enum AssertionKind {
         /// The name of the property or mark.
         goal: String,
     },
+    /// Outputs that match a pattern.
+    Outputs(Arc<OutputExpectation>),
     /// A bound on a metric over the whole run or a time window.
     Metric {
         /// The metric to compare.
@@ -108,7 +114,7 @@ pub enum AssertionClass {
     Eventually,
     /// A goal that some run must reach.
     Sometimes,
-    /// A bound on a metric, or on the time until a metric recovers.
+    /// A result that is specific to the scenario: a bound on a metric or on its recovery time, or an output.
     Metric,
 }
 
@@ -120,7 +126,9 @@ impl AssertionKind {
             AssertionKind::Always { .. } => AssertionClass::Always,
             AssertionKind::Eventually { .. } => AssertionClass::Eventually,
             AssertionKind::Sometimes { .. } => AssertionClass::Sometimes,
-            AssertionKind::Metric { .. } | AssertionKind::Recovery { .. } => AssertionClass::Metric,
+            AssertionKind::Outputs(_)
+            | AssertionKind::Metric { .. }
+            | AssertionKind::Recovery { .. } => AssertionClass::Metric,
         }
     }
 
@@ -132,6 +140,7 @@ impl AssertionKind {
                 property
             }
             AssertionKind::Sometimes { goal } => goal,
+            AssertionKind::Outputs(_) => "outputs",
             AssertionKind::Metric { expr, .. } | AssertionKind::Recovery { expr, .. } => {
                 &expr.metric
             }

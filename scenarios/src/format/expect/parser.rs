@@ -7,6 +7,7 @@ use kernel::id::NodeId;
 use kernel::property::PropertyKind;
 use kernel::time::SimDuration;
 
+use super::outputs::{OutputParser, has_subject};
 use super::vocabulary::AssertionVocabulary;
 use super::{Assertion, AssertionKind};
 use crate::engine_builder::NodeScope;
@@ -15,7 +16,7 @@ use crate::metrics::MARK_COUNT;
 use crate::syntax::amount::Dimension;
 use crate::syntax::context::Context;
 use crate::syntax::diagnostic::{Code, Diagnostic};
-use crate::syntax::expr::Value;
+use crate::syntax::expr::{ExprError, Value};
 use crate::syntax::lexer::mask_label;
 use crate::syntax::lexer::{Token, tokenize};
 use crate::syntax::range::parse_ranges;
@@ -33,6 +34,25 @@ pub(in crate::format) fn parse_assertion(
     content: &str,
     vocabulary: &AssertionVocabulary<'_>,
 ) -> Option<Assertion> {
+    if has_subject(content) {
+        let parser =
+            AssertionParser { cx, raw, content, vocabulary, tokens: &[], end: content.len() };
+        let mut outputs = OutputParser { assertion: &parser, offset: 0 };
+        let (kind, (text, rest)) = (outputs.parse()?, content.split_at(outputs.offset));
+        let condition = match rest.trim_start().strip_prefix("where") {
+            Some(condition) => {
+                Some(parser.parse_condition(content.len() - condition.len()..content.len())?)
+            }
+            None => None,
+        };
+        return Some(Assertion {
+            span: raw.span,
+            text: text.trim().to_owned(),
+            kind,
+            scope: NodeScope::All,
+            condition,
+        });
+    }
     let (scope, masked) = match parse_node_scope(cx, raw, content) {
         Ok((scope, end)) => (scope, " ".repeat(end) + &content[end..]),
         Err(None) => return None,
@@ -50,7 +70,19 @@ pub(in crate::format) fn parse_assertion(
     let tokens = match tokenize(&masked) {
         Ok(tokens) => tokens,
         Err(error) => {
-            cx.report_expr_error(raw, content, 0, error);
+            match error {
+                ExprError::Invalid(range, _)
+                    if content[range.clone()].starts_with(['\'', '"', '[', ':']) =>
+                {
+                    let diagnostic = Diagnostic::error(
+                        Code::S132,
+                        raw.content_subspan(content, range.start, range.end),
+                        "invalid assertion",
+                    );
+                    cx.report(diagnostic.label("to match an output, write `node 3 outputs 'a'` or `node 1 outputs (timestamp: [1, 4, 1])`").note(SYNTAX_NOTE));
+                }
+                error => cx.report_expr_error(raw, content, 0, error),
+            }
             return None;
         }
     };
@@ -70,7 +102,7 @@ pub(in crate::format) fn parse_assertion(
     if scope != NodeScope::All && !parser.supports_node_scope(&assertion) {
         return parser.report_invalid(
             &(0..end),
-            "this assertion applies to the whole cluster and cannot be restricted to some nodes",
+            "this assertion applies to the whole cluster; `node 3 outputs _ 2 times` counts the outputs of one node",
         );
     }
     if matches!(scope, NodeScope::Most(_)) && parser.is_cross_node(&assertion) {
@@ -115,12 +147,25 @@ fn parse_node_scope(
         )));
     };
     let start = content.len() - rest.len();
+    Ok((
+        NodeScope::Only(parse_node_list(cx, raw, content, start..start + colon)?),
+        start + colon + 1,
+    ))
+}
+
+/// Parses the nodes at `range`, such as `3` or `[0, 2..=5]`, and returns them in ascending order.
+pub(super) fn parse_node_list(
+    cx: &Context<'_>,
+    raw: RawRon<'_>,
+    content: &str,
+    range: Range<usize>,
+) -> Result<Vec<NodeId>, ScopeError> {
     let total = cx.cluster_size.borrow().as_ref().map(|total| total.nodes);
     let exists = |(_, last): &(u64, u64)| total.is_none_or(|total| *last < u64::from(total));
-    let list = rest[..colon].trim();
+    let list = content[range.clone()].trim();
     let inner = list.strip_prefix('[').and_then(|it| it.strip_suffix(']'));
     let (mut ranges, mut seen) = (Vec::new(), BTreeSet::new());
-    let mut offset = start;
+    let mut offset = range.start;
     for item in inner.unwrap_or(list).split(',').map(|it| it.trim().trim_matches('"')) {
         offset += content[offset..].find(item).unwrap_or(0);
         let span = raw.content_subspan(content, offset, offset + item.len());
@@ -142,7 +187,7 @@ fn parse_node_scope(
             }
             (None, _) => {
                 let label = "expected existing nodes, as in `[0, 2..=5]`";
-                return Err(Some((start..start + colon, label.to_owned())));
+                return Err(Some((range, label.to_owned())));
             }
         }
     }
@@ -159,13 +204,13 @@ fn parse_node_scope(
             let label = format!(
                 "`for nodes` lists cover more than {ASSERTED_NODES_MAX} nodes in total; omit the prefix to check all nodes"
             );
-            return Err(Some((start..start + colon, label)));
+            return Err(Some((range, label)));
         }
         cx.asserted_nodes.set(cx.asserted_nodes.get() + count);
         nodes.extend(new_nodes.map(NodeId));
         next = next.max(last + 1);
     }
-    Ok((NodeScope::Only(nodes), start + colon + 1))
+    Ok(nodes)
 }
 
 /// Converts a percentage to thousandths. For example, `99.5` becomes 995.
@@ -177,8 +222,8 @@ fn parse_permille(percent: &str) -> Option<u32> {
     (1..=1_000).contains(&permille).then_some(permille)
 }
 
-pub(super) const SYNTAX_NOTE: &str = "expected `always P`, `eventually P within T`, `sometimes P`, `METRIC <= EXPR`, `METRIC after T <= EXPR` or \
-    `recovery(METRIC <= EXPR) <= T`, optionally followed by `where EXPR`";
+pub(super) const SYNTAX_NOTE: &str = "expected `always P`, `eventually P within T`, `sometimes P`, `METRIC <= EXPR`, `METRIC after T <= EXPR`, \
+    `recovery(METRIC <= EXPR) <= T` or `node N outputs PATTERN`, optionally followed by `where EXPR`";
 
 /// A parser for one assertion.
 pub(super) struct AssertionParser<'a> {
@@ -264,8 +309,10 @@ impl<'a> AssertionParser<'a> {
                 let property = self.check_property(name, &range, PropertyKind::Liveness);
                 let Some(("within", word)) = self.name_at(2) else {
                     property?;
-                    return self
-                        .report_invalid(&self.range_at(2), "expected `within` and a duration");
+                    return self.report_invalid(
+                        &self.range_at(2),
+                        "expected a deadline, such as `within 1s`",
+                    );
                 };
                 let within = self.parse_duration(word.end..self.end)?;
                 property?;

@@ -77,9 +77,9 @@ impl<'p> AssertionVocabulary<'p> {
         if let Some(Err(error)) = metrics::labeled_metric(self.configured, name) {
             return error.to_diagnostic(span);
         }
-        // The list may be truncated, so it starts with the names that contain the unknown one.
+        // The list may be truncated, so it starts with the names that contain the unknown one and those of the protocol.
         let mut listed = candidates.to_vec();
-        listed.sort_by_key(|candidate| !candidate.contains(name));
+        listed.sort_by_key(|candidate| (!candidate.contains(name), metrics::is_builtin(candidate)));
         let available = format!(
             "available for {0}: {1}   (`stormglass explain {0}`)",
             self.protocol,

@@ -24,10 +24,11 @@ fn all_errors_are_reported_together() {
             "test.ron:4:34: error[S103]: missing field `max`",
             "test.ron:4:66: error[S105]: `duplicate` is out of range",
             "test.ron:5:26: error[S120]: node 12 does not exist",
-            "test.ron:5:34: error[S110]: duration is missing a unit (write the duration as a string with a unit (ns, us, ms, s, min, h))",
+            "test.ron:5:34: error[S110]: duration is missing a unit (add one of the units ns, us, ms, s, min, h)",
             "test.ron:5:38: error[S103]: missing field `node`",
-            "test.ron:5:38: error[S103]: `Crash` requires a trigger (add one of `at`, `between`, `when`)",
+            "test.ron:5:38: error[S103]: `Crash` requires a trigger (add a time such as `at: \"0s\"`, or an event in `when`)",
             "test.ron:5:47: error[S102]: unknown fault `Krash` (did you mean `Crash`?)",
+            "test.ron:5:47: error[S103]: `Crash` requires a trigger (add a time such as `at: \"0s\"`, or an event in `when`)",
             "test.ron:6:16: error[S111]: unknown time unit",
             "test.ron:6:37: error[S102]: unknown trace `Ful` (did you mean `Full`?)",
             "test.ron:7:30: error[S105]: `nodes` is out of range",
@@ -35,22 +36,23 @@ fn all_errors_are_reported_together() {
     );
 }
 
+/// Returns the diagnostics of a text, except those for the fields of a scenario.
+fn syntax_errors(text: &str) -> Vec<String> {
+    let mut all = Fixture::new(text).short_diagnostics();
+    all.retain(|it| it.contains("error[S00"));
+    all
+}
+
 #[test]
-fn the_first_syntax_error_is_reported_alone_and_at_its_cause() {
+fn a_syntax_error_is_reported_at_its_cause() {
     for (text, message) in [
         (
             "(name: \"a\"\n  nodes: 3)",
             "1:11: error[S001]: missing comma (separate fields and values with commas)",
         ),
         (
-            "(a: Crash(0, at: 1))",
-            "1:11: error[S003]: cannot mix named and positional fields (name every field; \
-             `stormglass explain Crash` lists the names)",
-        ),
-        (
             "(a: Crash(node: 0, \"1s\"))",
-            "1:20: error[S003]: cannot mix named and positional fields (name every field; \
-             `stormglass explain Crash` lists the names)",
+            "1:20: error[S003]: a positional argument follows a named one",
         ),
         (
             "(a: [node: 0, 3])",
@@ -79,16 +81,12 @@ fn the_first_syntax_error_is_reported_alone_and_at_its_cause() {
         ("// only this", "1:13: error[S003]: unexpected end of input"),
         ("/* (", "1:1: error[S003]: unterminated comment"),
     ] {
-        assert_eq!(
-            Fixture::new(text).short_diagnostics(),
-            [format!("test.ron:{message}")],
-            "{text}"
-        );
+        assert_eq!(syntax_errors(text), [format!("test.ron:{message}")], "{text}");
     }
 }
 
 #[test]
-fn suggests_fixes_for_old_spellings_and_percentages() {
+fn suggests_fixes_for_other_spellings() {
     let first = |text: &str| Fixture::new(&scenario_with(text)).short_diagnostics().remove(0);
     for (text, message) in [
         (
@@ -102,8 +100,6 @@ fn suggests_fixes_for_old_spellings_and_percentages() {
         (r#"faults: [Crash(node: 0, when: After("1ms"))],"#, "replace `when` with `at"),
         (r#"duration: "5s","#, "write `stop: (at"),
         ("links: Perfect,", "(did you mean `Reliable`?)"),
-        (r#"network: (latency: Uniform("1ms", "5ms")),"#, "`Uniform` takes its arguments by name"),
-        ("network: (loss: \"10%\"),", "percentages are not supported (write it like this)"),
         ("network: (latency: \"soon\"),", "must start with a number"),
     ] {
         let actual = first(text);
@@ -115,11 +111,8 @@ fn suggests_fixes_for_old_spellings_and_percentages() {
 #[test]
 fn suggests_fixes_for_syntax_from_other_languages() {
     for (text, message) in [
-        ("(a: 5ms)", "1:5: error[S110]: durations must be quoted (add quotes)"),
-        ("(a: 2GiB)", "1:5: error[S113]: sizes must be quoted (add quotes)"),
-        ("(a: 10%)", "1:5: error[S003]: percentages are not supported (write it like this)"),
         ("(a: n - 1)", "1:5: error[S003]: expressions must be quoted (add quotes)"),
-        ("(a: 2*n)", "1:5: error[S003]: expressions must be quoted (add quotes)"),
+        ("(a: n*2)", "1:5: error[S003]: expressions must be quoted (add quotes)"),
         ("(a: 'tea')", "1:5: error[S003]: strings must use double quotes (write it like this)"),
         (
             "(a: 1;\n b: 2)",
@@ -133,11 +126,7 @@ fn suggests_fixes_for_syntax_from_other_languages() {
         ("(a = 1)", "1:4: error[S003]: missing colon after the field name (write `name: value`)"),
         ("(a: \"b,\n c: \"d\")", "1:5: error[S003]: unterminated string"),
     ] {
-        assert_eq!(
-            Fixture::new(text).short_diagnostics(),
-            [format!("test.ron:{message}")],
-            "{text}"
-        );
+        assert_eq!(syntax_errors(text), [format!("test.ron:{message}")], "{text}");
     }
 }
 
@@ -351,7 +340,7 @@ fn rejects_invalid_faults() {
         ),
         (
             "OneWay(from: 0, to: 1)",
-            "error[S103]: `OneWay` requires a trigger (add one of `at`, `between`, `when`)",
+            "error[S103]: `OneWay` requires a trigger (add a time such as `at: \"0s\"`, or an event in `when`)",
         ),
         (
             "MajorityRing(when: AfterSends(3))",
@@ -359,8 +348,8 @@ fn rejects_invalid_faults() {
         ),
         (
             "Crash(node: 0, when: AfterSends(3), until: \"2s\")",
-            "error[S106]: `until` is an absolute time, but the start time of this fault is unknown (use a \
-                duration instead, such as `for: \"1s\"`)",
+            "error[S106]: `until` is an absolute time, but the start time of this fault is unknown (use `for`, or \
+                `count` for a fault that repeats)",
         ),
         (
             "Crash(node: 0, at: \"2s\", disk: Lost)",
@@ -372,7 +361,7 @@ fn rejects_invalid_faults() {
             "error[S105]: this fault ends before it starts",
         ),
         (
-            "Pause(node: 0, between: (\"1s\", \"3s\"), until: \"2s\")",
+            "Pause(node: 0, at: Uniform(\"1s\", \"3s\"), until: \"2s\")",
             "error[S105]: this fault ends before it starts",
         ),
         (
@@ -386,7 +375,7 @@ fn rejects_invalid_faults() {
         ("Pause(node: 0, at: \"1s\", for: \"0s\")", "error[S105]: `for` must be greater than zero"),
         (
             "Pause(node: 0, at: \"-1s\", for: \"1s\")",
-            "error[S111]: this duration cannot have a sign (remove the sign)",
+            "error[S111]: this duration cannot have a sign (write a time from the start of the run, or a length)",
         ),
         (
             "Crash(node: 0, when: Mark(\"delivered_via_rela\"))",
@@ -416,7 +405,7 @@ fn rejects_invalid_faults() {
         ("Skew(node: 0)", "error[S103]: `Skew` requires either `by` or `within`"),
         (
             "Skew(node: 0, by: 5)",
-            "error[S110]: duration is missing a unit (write the duration as a string with a unit (ns, us, ms, s, min, h))",
+            "error[S110]: duration is missing a unit (add one of the units ns, us, ms, s, min, h)",
         ),
         ("Step(node: 0, by: \"0s\", at: \"1s\")", "error[S105]: `by` must not be zero"),
         ("FailingDisk(node: 0, p: 0)", "error[S105]: `p` must be greater than zero"),
@@ -426,8 +415,8 @@ fn rejects_invalid_faults() {
             "error[S113]: `capacity` must be a size with a unit (for example, \"512MiB\" (units: B, KiB, MiB, GiB, TiB))",
         ),
         (
-            "Partition(groups: [0, 1], at: \"1s\", flap: (down: \"0s\", up: \"1s\"))",
-            "error[S105]: `down` must be greater than zero",
+            "Partition(groups: [0, 1], at: \"1s\", for: \"1s\", every: \"1s\")",
+            "error[S105]: this fault lasts 1s but repeats every 1s",
         ),
     ] {
         assert_eq!(single_diagnostic(&format!("faults: [{fault}],")), message, "{fault}");
@@ -441,17 +430,11 @@ fn rejects_invalid_workload_entries() {
             "",
             "error[S103]: a workload entry requires `at`, `every`, `rate` or `clients` (add `at: \"1ms\"`, or `every: \"20ms\", until: \"4s\"`)",
         ),
-        (
-            "at: \"1ms\", every: Fixed(\"1ms\"),",
-            "error[S106]: `at` and `every` are mutually exclusive",
-        ),
-        (
-            "at: \"1ms\", count: 3,",
-            "error[S106]: `count` can be used with `every`, but not with `at`",
-        ),
+        ("at: \"1ms\", every: Fixed(\"1ms\"),", "error[S103]: `until` is missing"),
+        ("at: \"1ms\", count: 3,", "error[S106]: `count` requires `every`, `rate` or `clients`"),
         ("every: Exponential(mean: \"1ms\"),", "error[S103]: `until` is missing"),
         (
-            "every: \"1ms\", from: \"2s\", until: \"1s\", count: 1,",
+            "every: \"1ms\", at: \"2s\", until: \"1s\", count: 1,",
             "error[S105]: this workload entry never runs",
         ),
         ("every: \"1ms\", count: 0,", "error[S105]: `count` is out of range"),
@@ -480,7 +463,7 @@ fn rejects_invalid_workload_entries() {
         ("every: Exponential, until: \"1s\",", "error[S103]: missing field `mean`"),
         (
             "every: 20, until: \"1s\",",
-            "error[S110]: duration is missing a unit (write the duration as a string with a unit (ns, us, ms, s, min, h))",
+            "error[S110]: duration is missing a unit (add one of the units ns, us, ms, s, min, h)",
         ),
         (
             "every: [\"20ms\"], until: \"1s\",",

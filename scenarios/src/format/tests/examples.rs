@@ -47,9 +47,9 @@ fn written_faults_parse_to_the_same_faults() {
         tree.without_defaults().to_line()
     };
     let optional_fields = with_faults(
-        r#"[Crash(node: Random(count: 2), between: ("1s", "2s"), until: "3s", disk: Lost),
+        r#"[Crash(node: Random(count: 2), at: Uniform("1s", "2s"), until: "3s", disk: Lost),
             Pause(node: [1, 3], at: "1s", for: "1s", every: "2s", until: "9s", resume_order: TimersFirst),
-            Churn(node: First(2), session_length: "1s", downtime: "2s", crashes: 0.5, from: "1s"),
+            Churn(node: First(2), session_length: "1s", downtime: "2s", crashes: 0.5, at: "1s"),
             BrownOut(node: 1, factor: 1.5), Skew(node: 0, by: "-1ms"), Drift(node: 0, within: 5),
             Byzantine(node: 0, behavior: [Equivocate(kinds: ["A"], values: ["\"", "\n"], to: 1)]),
             Chaos(only: [Pauses, Disks], except: [Disks], faulty: 1)]"#,

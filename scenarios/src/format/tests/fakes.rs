@@ -76,7 +76,7 @@ impl Port for FakePort {
 #[derive(Settings)]
 enum Operation {
     /// Send a message to the whole group.
-    #[setting(positional)]
+    #[setting(omit_names)]
     Multicast {
         /// Payload to deliver.
         payload: String,

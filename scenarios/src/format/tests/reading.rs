@@ -114,28 +114,28 @@ fn resolved_scenario_round_trips() {
         ),
         workload: [
             (every: "20ms", until: "4s", node: Random(fraction: 0.5, except: ["f", 0, 0]), do: Multicast("x")),
-            (every: LogNormal(median: "lag", p99: "1s", max: "2s"), from: "1s", count: "10 * f", node: All, do: Multicast("z")),
+            (every: LogNormal(median: "lag", p99: "1s", max: "2s"), at: "1s", count: "10 * f", node: All, do: Multicast("z")),
             (every: Empirical(["3ms", "lag"]), until: "1s", numbered: false, node: 1, do: Multicast("z")),
             (at: "0s", node: 0..=3, do: Multicast("y")), (at: "0s", node: [3, 1], do: Multicast("")),
         ],
         faults: [
-            Crash(node: First("f"), between: ("0ms", "1s")), Crash(node: All, at: "1500ms", until: "2s", disk: Lost),
+            Crash(node: First("f"), at: Uniform("0ms", "1s")), Crash(node: All, at: "1500ms", until: "2s", disk: Lost),
             Crash(node: 1, when: AfterRecv("Rumour"), for: "lag"), Crash(node: 1, when: AfterReceipts("f")),
             Crash(node: 1, when: AfterWrites(1)), Crash(node: 1, when: AfterEffects(0)),
             Pause(node: 2, when: Mark("delivered_via_relay", 3), for: "lag"), Pause(node: 2, at: "0s", until: "1s"),
             Slow(node: All, processing: Uniform(min: "0s", max: "lag")), Slow(node: 0, processing: Fixed("lag"), at: "1s", for: "1s"),
-            Omission(node: 0, send: "x / 3"), Omission(node: 0, receive: 1, between: ("1s", "2s"), until: "3s"),
+            Omission(node: 0, send: "x / 3"), Omission(node: 0, receive: 1, at: Uniform("1s", "2s"), until: "3s"),
             Byzantine(node: Random(count: 1), behavior: [
                 Silent(kinds: ["Rumour"], to: [0, 1]), Silent(), Equivocate(values: ["a", "\"b\""], to: First(2)),
                 Mutate(kinds: ["Rumour", "Pull"]), Replay(), Delay(by: "lag"), Forge(sender: "f"), Flood(copies: 3),
             ], at: "lag"),
-            SlowDisk(node: 0, latency: Fixed("lag"), for: "1s"), LostWrites(node: 0, count: "f"), TornWrite(node: 0, at: "1s"),
+            SlowDisk(node: 0, latency: Fixed("lag"), for: "1s"), LostWrites(node: 0, writes: "f"), TornWrite(node: 0, at: "1s"),
             FullDisk(node: 0, capacity: "1KiB"), FailingDisk(node: 0, p: 0.25, until: "1h"),
             Skew(node: 0, by: "-500ms"), Skew(node: All, within: "lag"), Skew(node: 1, by: "+1us"),
             Drift(node: 0, ppm: "-100 * f"), Drift(node: 0, within: 50, at: "1s"), Step(node: 0, by: "-1h", at: "1s"),
-            Partition(groups: [[0, 1], 2..=3], at: "1s", until: "2s", flap: (down: "lag", up: "2ms")),
+            Partition(groups: [[0, 1], 2..=3], at: "1s", until: "2s", for: "lag", every: "500ms"),
             Partition(groups: [0, Random(count: 2)], when: Mark("delivered_via_relay"), for: "2s"),
-            OneWay(from: 0, to: All, when: AfterRecv("Rumour", 2)), Bridge(node: "n", between: ("1s", "2s"), for: "1s"),
+            OneWay(from: 0, to: All, when: AfterRecv("Rumour", 2)), Bridge(node: "n", at: Uniform("1s", "2s"), for: "1s"),
             MajorityRing(at: "1s"), Isolate(node: [1, 2], at: "0s"),
         ],
         expect: ["p99(delivery_latency) <= 2s where f >= 1", "delivery_ratio >= x / 3", "sometimes agreement"],
@@ -233,9 +233,9 @@ fn workload_repeats_at_fixed_or_random_intervals() {
     };
     assert_eq!(period.schedule, repeated);
     // Omitted optional fields must not appear in the text, because the text keys the entry's random draws.
-    let text = r#"(every: "5ms", from: "0s", until: "1s", node: 0, do: Multicast("x"))"#;
+    let text = r#"(every: "5ms", until: "1s", node: 0, do: Multicast("x"))"#;
     assert_eq!(period.text, text);
-    let random = schedule("every: Exponential(mean: \"lag\"), from: \"1s\", count: 1_000_000");
+    let random = schedule("every: Exponential(mean: \"lag\"), at: \"1s\", count: 1_000_000");
     let (mean, min, max) = (ms(5), SimDuration::ZERO, None);
     let repeated = RequestSchedule::Repeated {
         every: RequestInterval::Random(Delay::Exponential { mean, min, max }),
@@ -245,7 +245,7 @@ fn workload_repeats_at_fixed_or_random_intervals() {
         count: Some(1_000_000),
     };
     assert_eq!(random.schedule, repeated);
-    let text = r#"(every: Exponential(mean: "5ms", min: "0s"), from: "1s", count: 1000000, node: 0, do: Multicast("x"))"#;
+    let text = r#"(at: "1s", every: Exponential(mean: "5ms", min: "0s"), count: 1000000, node: 0, do: Multicast("x"))"#;
     assert_eq!(random.text, text);
     let set = scenario_with(
         "workload: [(every: Pareto(scale: \"1ms\", shape: 2), until: \"1s\", node: 0, do: Multicast(\"x\"))],",
@@ -290,10 +290,10 @@ fn every_field_is_described() {
     assert_eq!(find("scenario.network.latency.Uniform.min").kind, "duration");
     assert_eq!(find("scenario.faults.Crash.node").kind, "nodes");
     assert_eq!(find("scenario.faults.Crash.when").default.as_deref(), Some(""));
-    assert_eq!(find("scenario.faults.Crash.between.from").kind, "duration");
+    assert_eq!(find("scenario.faults.Crash.until").kind, "duration");
     assert_eq!(find("scenario.protocol.PushGossip.fanout").default.as_deref(), Some("3"));
     assert_eq!(find("scenario.protocol.PushGossip.do.Multicast.payload").kind, "string");
-    assert_eq!(find("scenario.workload.at").doc, "Time since the start of the run");
+    assert!(find("scenario.workload.at").doc.starts_with("Time of the request"));
     assert_eq!(find("scenario.workload.every").options.len(), 8);
     assert_eq!(find("scenario.workload.every.Exponential.mean").kind, "duration");
     assert_eq!(find("scenario.stop.memory").default.as_deref(), Some("\"4GiB\""));
@@ -337,7 +337,7 @@ fn field_passed_as_parameter_suggests_set_flag() {
     assert_eq!(
         notes,
         [
-            "this is a field; use `--set network.loss=0.2`",
+            "this is the field `network.loss`; use `--set network.loss=0.2`",
             "to set a field, use its path: `--set network.loss=0.2`"
         ]
     );

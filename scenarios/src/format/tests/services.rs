@@ -38,7 +38,6 @@ struct Service {
 #[expect(dead_code, reason = "the tests read the resolved text")]
 enum Step {
     /// Looks up a cache.
-    #[setting(shorthand)]
     Cached {
         /// The cache.
         r#in: SpannedText,
@@ -46,7 +45,6 @@ enum Step {
         miss: Vec<Step>,
     },
     /// Acquires a connection.
-    #[setting(shorthand)]
     Pool(Pool),
 }
 
@@ -380,7 +378,7 @@ fn invalid_input_is_reported() {
     for (set, expected) in [
         ("services.apj.replicas=1", "did you mean `api`?"),
         ("services.api.on.get.Pol.size=1", "did you mean `Pool`?"),
-        ("services.api.on.get.1=Pool(1, 2)", "takes its arguments by name"),
+        ("services.api.on.get.1=Pool(1, 2)", "takes 1 argument"),
         ("services.api.replicas=20000000", "`services` requires 20000001 nodes"),
     ] {
         let errors = try_read(&fixture("").set(set)).unwrap_err();

@@ -111,7 +111,10 @@ fn command_line_axes_need_no_brackets_and_take_precedence() {
 #[test]
 fn rejects_invalid_sweeps() {
     for (sweep, expected) in [
-        ("vary: { \"n\": 0..3 }", "S105]: a range must use `..=`"),
+        (
+            "vary: { \"n\": 0..3 }",
+            "S105]: a range must use `..=` (write `0..=2`, which excludes 3, or `0..=3` to include it)",
+        ),
         ("vary: { \"n\": [4, 8, 16..=1] }", "S140]: this range is empty"),
         ("vary: { \"n\": [4, 8..=16] }", "S140]: a progression requires three terms"),
         (

@@ -101,6 +101,10 @@ pub(in crate::run) fn checks_and_metrics(scenario: &Scenario) -> MonitorConfig {
     let properties = property_assertions(scenario).map(|(index, name, within)| RequestedProperty {
         name: name.to_owned(),
         within,
+        outputs: match &scenario.expect[index].kind {
+            AssertionKind::Outputs(expected) => Some(expected.clone()),
+            _ => None,
+        },
         scope: match (
             &scenario.expect[index].scope,
             scenario.protocol.instrumentation.property_scopes.iter().find(|it| it.0 == name),
@@ -148,6 +152,9 @@ pub(crate) fn property_assertions(
         AssertionKind::Always { property } if confidentiality::is_named(scenario, property) => None,
         AssertionKind::Always { property } => Some((index, property.as_str(), SimDuration::ZERO)),
         AssertionKind::Eventually { property, within } => Some((index, property.as_str(), *within)),
+        AssertionKind::Outputs(expected) => {
+            Some((index, assertion.kind.subject(), expected.within.unwrap_or(SimDuration::MAX)))
+        }
         // A `sometimes` goal is either a mark or a property that must be exercised.
         AssertionKind::Sometimes { goal } if is_property(goal) => {
             Some((index, goal.as_str(), SimDuration::MAX))

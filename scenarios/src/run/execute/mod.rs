@@ -31,7 +31,11 @@ use kernel::time::SimDuration;
 use super::plan::{self, LatencyMode};
 use crate::engine_builder::{Experiment, Keys, RecordedObservation, SharedHistory};
 use crate::format::Scenario;
-use crate::metrics::{Metrics, Tables, final_measurements, split_tables};
+use crate::format::TriggerSpec;
+use crate::metrics::{
+    BACKGROUND_SENDS, Background, MESSAGES_PER_REQUEST, Metrics, Tables, final_measurements,
+    split_tables,
+};
 use cluster::{
     RecordingOptions, RecordingTarget, build_cluster, enable_recording, keys_from_seed,
     may_duplicate,
@@ -434,9 +438,26 @@ impl Simulation {
         let mut metrics =
             Metrics::from_outcome(&outcome, scenario.nodes, None, scenario.port_metrics());
         metrics.steps = communication_steps(scenario, variation, &outcome, &metrics);
+        metrics.background = metrics.background.or_else(|| background_traffic(scenario, variation));
         let time_series = sampler.finish(scenario, metrics, tables);
         Execution { outcome, time_series, panicked, message_faults: Vec::new() }
     }
+}
+
+/// Returns the messages that are sent without its workload, if a selected check needs it.
+///
+/// A second execution finds heartbeats in any protocol, even if they have the same kind as other messages, as in Raft.
+fn background_traffic(scenario: &Scenario, variation: &Variation) -> Option<Background> {
+    let is_needed = |name| scenario.uses_metric(name) && variation.checks.includes(name);
+    if ![MESSAGES_PER_REQUEST, BACKGROUND_SENDS].into_iter().any(is_needed) {
+        return None;
+    }
+    let idle = Variation { omits_workload: true, ..variation.unchecked() };
+    let idle = execute(scenario, &idle, Probes::default()).outcome;
+    // A fault that an event triggers starts at another time without the workload.
+    let has_other_faults = idle.counters.sends > 0
+        && scenario.faults.iter().any(|it| matches!(it.trigger, Some(TriggerSpec::When(_))));
+    (!idle.stop_reason.is_cut_short() && !has_other_faults).then(|| Background::of(&idle.counters))
 }
 
 /// Returns the number of communication steps: the time of the last delivery if every message takes one time unit.

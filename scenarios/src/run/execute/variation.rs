@@ -22,6 +22,8 @@ pub(crate) struct Variation {
     pub(crate) doubled_capacity: Option<usize>,
     /// A replacement for `stop.events`.
     pub(crate) max_events: Option<u64>,
+    /// Whether the nodes receive no requests.
+    pub(crate) omits_workload: bool,
 }
 
 /// The faults that an execution injects.
@@ -91,6 +93,9 @@ impl Variation {
 
     pub(super) fn apply(&self, scenario: &Scenario, experiment: &mut Experiment) {
         experiment.doubled_capacity = self.doubled_capacity;
+        if self.omits_workload {
+            experiment.jobs.clear();
+        }
         let Experiment { setup, monitor_config, .. } = experiment;
         match &self.faults {
             FaultSelection::All => (),

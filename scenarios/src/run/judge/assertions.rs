@@ -44,6 +44,26 @@ pub(super) fn evaluate(
                 AssertionKind::Eventually { property, .. } => {
                     check_property(scenario, assertion, property, outcome, verdict)
                 }
+                AssertionKind::Outputs(_) => {
+                    let mut result = check_property(
+                        scenario,
+                        assertion,
+                        assertion.kind.subject(),
+                        outcome,
+                        verdict,
+                    );
+                    if let Some(violation) =
+                        result.violation.as_ref().filter(|_| result.detected_at.is_none())
+                    {
+                        result.detail = if violation.is_late {
+                            "violated: too late"
+                        } else {
+                            "violated: no such output"
+                        }
+                        .to_owned();
+                    }
+                    result
+                }
                 AssertionKind::Sometimes { goal } => {
                     check_sometimes(scenario, assertion, goal, outcome, verdict)
                 }
@@ -303,6 +323,7 @@ fn refers_to_any(kind: &AssertionKind, properties: &[String]) -> bool {
             properties.contains(property)
         }
         AssertionKind::Sometimes { .. }
+        | AssertionKind::Outputs(_)
         | AssertionKind::Metric { .. }
         | AssertionKind::Recovery { .. } => false,
     }

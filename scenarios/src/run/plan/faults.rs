@@ -13,8 +13,8 @@ use kernel::time::SimDuration;
 use super::identity::fault_stream;
 use super::to_u32;
 use crate::format::{
-    BehaviorSpec, DiskAfterCrash, Drift, FaultDuration, FaultKind, FaultSpec, FileDamage, Flap,
-    LostReceivers, NodeSet, ResumeOrder, Scenario, Skew, TriggerEvent, TriggerSpec,
+    BehaviorSpec, DiskAfterCrash, Drift, FaultDuration, FaultKind, FaultSpec, FileDamage,
+    LostReceivers, NodeSet, Repetition, ResumeOrder, Scenario, Skew, TriggerEvent, TriggerSpec,
 };
 
 /// All node faults and partitions of a run.
@@ -154,7 +154,10 @@ impl<'a> FaultPlanner<'a> {
                     loss: *loss,
                     delay: delay.as_ref().map(sampler),
                     is_temporary: self.fault.end != FaultDuration::Forever
-                        && (self.fault.every.is_none() || self.fault.repeat_until.is_some()),
+                        && self
+                            .fault
+                            .repetition
+                            .is_none_or(|it| it.until.is_some() || it.count.is_some()),
                 };
                 self.add_to_nodes(from, list, |node| Action::Degrade {
                     node,
@@ -168,8 +171,8 @@ impl<'a> FaultPlanner<'a> {
             FaultKind::SlowDisk { node, latency } => {
                 self.add_to_disks(node, list, &DiskFault::Slow(sampler(latency)));
             }
-            FaultKind::LostWrites { node, count } => {
-                let count = u32::try_from(*count).unwrap_or(u32::MAX);
+            FaultKind::LostWrites { node, writes } => {
+                let count = u32::try_from(*writes).unwrap_or(u32::MAX);
                 self.add_to_disks(node, list, &DiskFault::LosesWrites(count));
             }
             FaultKind::TornWrite { node } => self.add_to_disks(node, list, &DiskFault::TornWrite),
@@ -197,20 +200,20 @@ impl<'a> FaultPlanner<'a> {
                 let step = by.as_nanos();
                 self.add_to_nodes(node, list, |node| Action::ClockStep { node, step });
             }
-            FaultKind::Partition { groups, flap } => {
+            FaultKind::Partition { groups } => {
                 let mut group_by_node = vec![u32::MAX; nodes as usize];
                 for (group, members) in (0_u32..).zip(groups) {
                     for node in self.resolve(members) {
                         group_by_node[node.index()] = group;
                     }
                 }
-                self.add_partition(NetworkPartition::Groups(group_by_node), *flap, list);
+                self.add_partition(NetworkPartition::Groups(group_by_node), list);
             }
-            FaultKind::OneWay { from, to, flap } => {
+            FaultKind::OneWay { from, to } => {
                 let partition = NetworkPartition::OneWay(bit_set(from), bit_set(to));
-                self.add_partition(partition, *flap, list);
+                self.add_partition(partition, list);
             }
-            FaultKind::Bridge { node, flap } => {
+            FaultKind::Bridge { node } => {
                 let half = (self.scenario.faultable_nodes() - 1) / 2;
                 let rank = |other: u32| other - u32::from(other > node.0);
                 let side = |other: u32| match other {
@@ -218,15 +221,15 @@ impl<'a> FaultPlanner<'a> {
                     other => u32::from(rank(other) >= half),
                 };
                 let partition = NetworkPartition::Groups((0..nodes).map(side).collect());
-                self.add_partition(partition, *flap, list);
+                self.add_partition(partition, list);
             }
-            FaultKind::MajorityRing { flap } => {
+            FaultKind::MajorityRing {} => {
                 let partition =
                     NetworkPartition::MajorityRing((0..self.scenario.faultable_nodes()).collect());
-                self.add_partition(partition, *flap, list);
+                self.add_partition(partition, list);
             }
-            FaultKind::Isolate { node, flap } => {
-                self.add_partition(NetworkPartition::Isolated(bit_set(node)), *flap, list);
+            FaultKind::Isolate { node } => {
+                self.add_partition(NetworkPartition::Isolated(bit_set(node)), list);
             }
             FaultKind::Chaos { .. } => {}
         }
@@ -252,13 +255,22 @@ impl<'a> FaultPlanner<'a> {
         self.add_to_nodes(nodes, list, |node| Action::Disk { node, kind: kind.clone() });
     }
 
-    fn add_partition(
-        &self,
-        partition: NetworkPartition,
-        flap: Option<Flap>,
-        list: &mut Vec<sim::Fault>,
-    ) {
-        let flap = flap.map(|Flap { down, up }| (down, up));
+    fn add_partition(&self, partition: NetworkPartition, list: &mut Vec<sim::Fault>) {
+        let (mut flap, mut duration) = (None, self.fault.end);
+        if let (Some(Repetition { every, until, count }), FaultDuration::For(down)) =
+            (self.fault.repetition, duration)
+        {
+            let up = SimDuration::from_nanos(every.as_nanos() - down.as_nanos());
+            let length = count.map(|it| every.saturating_mul(it - 1).saturating_add(down));
+            flap = Some((down, up));
+            duration = match (self.trigger(None), until, length) {
+                (sim::Trigger::At(at), Some(until), Some(length)) => {
+                    FaultDuration::Until(until.min(at.saturating_add(length)))
+                }
+                (_, Some(until), _) => FaultDuration::Until(until),
+                (_, None, length) => length.map_or(FaultDuration::Forever, FaultDuration::For),
+            };
+        }
         let partition = match self.scenario.protocol.roles.fault_exempt {
             Some(node) => NetworkPartition::Except(node, Box::new(partition)),
             None => partition,
@@ -267,49 +279,55 @@ impl<'a> FaultPlanner<'a> {
         if let Some(mark) = self.fault.kind.target_mark() {
             action = Action::targeting(&mark, action);
         }
-        self.add(self.trigger(None), action, list);
+        list.push(sim::Fault {
+            number: self.number,
+            trigger: self.trigger(None),
+            action,
+            duration,
+        });
     }
 
-    /// Adds a fault. A periodic fault is added once per period, until `repeat_until` or the end of the run.
+    /// Adds a fault. A repeating fault is added once per period.
     fn add(&self, trigger: sim::Trigger, action: Action, list: &mut Vec<sim::Fault>) {
-        let fault = self.fault;
-        let (Some(interval), sim::Trigger::At(first), FaultDuration::For(length)) =
-            (fault.every, &trigger, fault.end)
-        else {
-            let (number, duration) = (self.number, fault.end);
-            list.push(sim::Fault { number, trigger, action, duration });
-            return;
+        let (number, end) = (self.number, self.fault.end);
+        let Some(Repetition { every, until, count }) = self.fault.repetition else {
+            return list.push(sim::Fault { number, trigger, action, duration: end });
         };
-        let stop = self.scenario.stop.at;
-        let last = fault.repeat_until.filter(|last| *last <= stop);
+        let first = if let sim::Trigger::At(at) = trigger { at } else { SimDuration::ZERO };
+        let last = until
+            .into_iter()
+            .chain(count.map(|it| first.saturating_add(every.saturating_mul(it))))
+            .min();
+        let length = if let FaultDuration::For(length) = end { length } else { SimDuration::ZERO };
+        let last_end = count
+            .map(|it| first.saturating_add(every.saturating_mul(it - 1)).saturating_add(length));
+        let ends_in_time = until.into_iter().chain(last_end).any(|it| it <= self.scenario.stop.at);
         let horizon = self.scenario.horizon();
-        let is_due =
-            |at: SimDuration| at <= horizon && fault.repeat_until.is_none_or(|last| at < last);
-        let mut at = *first;
-        while is_due(at) {
-            let next = at.saturating_add(interval);
+        let starts = std::iter::successors(Some(first), |at| Some(at.saturating_add(every)));
+        for at in starts.take_while(|at| *at <= horizon && *at < last.unwrap_or(SimDuration::MAX)) {
             // A fault that repeats until the end of the run is `Recurring`, which does not extend liveness deadlines.
             // If every repetition extended them, no deadline would ever expire.
-            let duration = match last.is_some() {
-                true => FaultDuration::For(length),
-                false => FaultDuration::Recurring(length),
+            let duration = match (end, last.filter(|_| ends_in_time)) {
+                (FaultDuration::For(length), Some(last)) => FaultDuration::For(
+                    length.min(SimDuration::from_nanos(last.as_nanos() - at.as_nanos())),
+                ),
+                (FaultDuration::For(length), None) => FaultDuration::Recurring(length),
+                (end, _) => end,
             };
             list.push(sim::Fault {
-                number: self.number,
+                number,
                 trigger: sim::Trigger::At(at),
                 action: action.clone(),
                 duration,
             });
-            at = next;
         }
     }
 
     /// Adds the events in which one node leaves and rejoins under churn. Each node's draws are independent of the other
     /// nodes.
     fn add_churn(&self, node: NodeId, list: &mut Vec<sim::Fault>) {
-        let FaultKind::Churn { session_length, downtime, crashes, from, until, .. } =
-            &self.fault.kind
-        else {
+        let (from, until) = (self.fault.earliest_start(), self.fault.fixed_end());
+        let FaultKind::Churn { session_length, downtime, crashes, .. } = &self.fault.kind else {
             return;
         };
         let (session_length, downtime) = (sampler(session_length), sampler(downtime));
@@ -465,14 +483,6 @@ impl FaultWording {
                 (end, repair) = ("restarted at", Some("the last restart"))
             }
             FaultKind::Join { .. } => repair = Some("the last node joined"),
-            FaultKind::Churn { from, until, .. } => {
-                if *from > SimDuration::ZERO {
-                    action += &format!(" from {from}");
-                }
-                if let Some(until) = until {
-                    action += &format!(" until {until}");
-                }
-            }
             FaultKind::Slow { .. } => repair = Some("the node returned to normal speed"),
             FaultKind::Byzantine { behavior, .. } => {
                 let names: Vec<&str> = behavior.iter().map(BehaviorSpec::name).collect();
@@ -538,6 +548,7 @@ impl FaultWording {
             }
             FaultKind::Chaos { .. } => action += ", injected only by `stormglass check`",
             FaultKind::Leave { .. }
+            | FaultKind::Churn { .. }
             | FaultKind::Pause { .. }
             | FaultKind::BrownOut { .. }
             | FaultKind::Omission { .. }
@@ -572,15 +583,6 @@ pub(super) fn describe(fault: &FaultSpec) -> String {
             nodes => format!(", losing its undelivered messages to {}", nodes.to_ron().to_line()),
         });
     }
-    if let FaultKind::Partition { flap, .. }
-    | FaultKind::OneWay { flap, .. }
-    | FaultKind::Bridge { flap, .. }
-    | FaultKind::MajorityRing { flap }
-    | FaultKind::Isolate { flap, .. } = &fault.kind
-        && let Some(flap) = flap
-    {
-        text.push_str(&format!(", flapping ({} down, {} up)", flap.down, flap.up));
-    }
     match fault.end {
         FaultDuration::Forever => (),
         FaultDuration::Until(at) => text.push_str(&format!(", {} {at}", wording.end)),
@@ -588,11 +590,10 @@ pub(super) fn describe(fault: &FaultSpec) -> String {
             text.push_str(&format!(", for {duration}"))
         }
     }
-    if let Some(interval) = fault.every {
-        text.push_str(&format!(", every {interval}"));
-        if let Some(last) = fault.repeat_until {
-            text.push_str(&format!(" until {last}"));
-        }
+    if let Some(Repetition { every, until, count }) = fault.repetition {
+        text.push_str(&format!(", every {every}"));
+        text.extend(until.map(|it| format!(" until {it}")));
+        text.extend(count.map(|it| format!(", {}", kernel::summary::pluralize(it, "time"))));
     }
     text
 }

@@ -12,8 +12,8 @@ use kernel::time::SimDuration;
 use serde::Serialize;
 
 use crate::format::{
-    ChannelOverride, FaultKind, FaultSpec, NodeSet, RequestInterval, RequestSchedule, Scenario,
-    TriggerSpec, WorkloadEntry,
+    ChannelOverride, FaultSpec, NodeSet, RequestInterval, RequestSchedule, Scenario, TriggerSpec,
+    WorkloadEntry,
 };
 
 /// The identity of an entry. Its encoding is part of the model, so a change requires a new `MODEL_VERSION`.
@@ -91,13 +91,11 @@ pub(super) fn fault_stream(scenario: &Scenario, index: usize) -> Stream {
         let targets = sets.iter().take_while(|(field, _)| *field == sets[0].0);
         let node =
             targets.map(|(_, nodes)| lowest_member(scenario, nodes, |_| true)).min().flatten();
-        let start = match (&fault.trigger, &fault.kind) {
-            (Some(TriggerSpec::At(start) | TriggerSpec::Between(start, _)), _)
-            | (None, FaultKind::Churn { from: start, .. }) => *start,
-            (None, _) => SimDuration::ZERO,
-            (Some(TriggerSpec::When(event)), _) => {
+        let start = match &fault.trigger {
+            Some(TriggerSpec::When(event)) => {
                 return DrawIdentity::TriggeredFault { kind, event: digest(event).hash, node };
             }
+            _ => fault.earliest_start(),
         };
         DrawIdentity::Fault { kind, start: Some(start), node }
     };

@@ -1,8 +1,12 @@
 //! Diagnostics for unknown, duplicate, misnamed and malformed fields.
 
-use super::{FieldContext, Fields, StructBody};
+use kernel::summary::pluralize;
+
+use super::{FieldContext, Fields};
 use crate::syntax::diagnostic::{Code, Diagnostic};
-use crate::syntax::message_text::{join_names, join_names_or_none, sanitize_input};
+use crate::syntax::message_text::{
+    join_names, join_names_or_none, join_relevant_names, sanitize_input,
+};
 use crate::syntax::raw::RawRon;
 use crate::syntax::source_span::SourceSpan;
 use crate::syntax::vocabulary::{NOTHING, Vocabulary};
@@ -10,60 +14,35 @@ use crate::syntax::vocabulary::{NOTHING, Vocabulary};
 impl<'r> Fields<'r> {
     pub(super) fn report_unused_input(&self) {
         let struct_name = self.name_for_diagnostics();
-        if self.has_wrong_argument_style() {
-            let (style, names) = if self.positional {
-                ("by position", self.declared_fields.join(", "))
-            } else {
-                (
-                    "by name",
-                    self.declared_fields
-                        .iter()
-                        .map(|name| format!("{name}: .."))
-                        .collect::<Vec<_>>()
-                        .join(", "),
-                )
-            };
-            let title = format!("{struct_name} takes its arguments {style}");
-            let diagnostic = Diagnostic::error(Code::S104, self.span, title);
-            self.cx.report(diagnostic.label(format!(
-                "write {}({})",
-                self.name,
-                sanitize_input(&names)
-            )));
-            return;
-        }
-        match &self.shape {
-            StructBody::Positional(items) => {
-                if let Some(extra) = items.get(self.declared_fields.len()) {
-                    let title =
-                        format!("{struct_name} takes {} arguments", self.declared_fields.len());
-                    self.cx.report(
-                        Diagnostic::error(Code::S101, extra.span, title)
-                            .label("unexpected argument"),
-                    );
-                }
-            }
-            StructBody::Named(entries) => {
-                for (i, entry) in entries.iter().enumerate() {
-                    if self.cx.is_at_diagnostic_limit() {
-                        break;
+        for (i, entry) in
+            self.entries.iter().enumerate().take_while(|_| !self.cx.is_at_diagnostic_limit())
+        {
+            if entry.key.is_empty() {
+                let title = match self.declared_fields.len() {
+                    _ if self.name.is_empty() || !self.display_name.is_empty() => {
+                        format!("the fields of {struct_name} need their names")
                     }
-                    if !self.declared_fields.contains(&entry.key.as_str()) {
-                        self.report_unknown_field(&struct_name, &entry.key, entry.key_span);
-                    } else if let Some(first) =
-                        entries[..i].iter().find(|first| first.key == entry.key)
-                    {
-                        let subject = format!("`{}`", sanitize_input(&entry.key));
-                        let diagnostic =
-                            Diagnostic::duplicate(&subject, entry.key_span, first.key_span);
-                        self.cx.report(diagnostic);
-                    }
-                }
+                    count => format!("{struct_name} takes {}", pluralize(count as u64, "argument")),
+                };
+                let diagnostic = Diagnostic::error(Code::S101, entry.value.span, title)
+                    .label("unexpected argument");
+                self.cx.report(diagnostic.note(format!(
+                    "fields of {struct_name}: {}",
+                    join_names_or_none(&self.declared_fields)
+                )));
+                break;
+            } else if !self.declared_fields.contains(&entry.key.as_str()) {
+                self.report_unknown_field(&struct_name, &entry.key, entry.key_span);
+            } else if let Some(first) =
+                self.entries[..i].iter().find(|first| first.key == entry.key)
+            {
+                let subject = format!("`{}`", sanitize_input(&entry.key));
+                self.cx.report(Diagnostic::duplicate(&subject, entry.key_span, first.key_span));
             }
         }
         for field_override in &self.overrides {
-            let by_position = self.positional
-                && field_override.index().is_some_and(|index| index < self.declared_fields.len());
+            let by_position =
+                field_override.index().is_some_and(|index| index < self.declared_fields.len());
             if !by_position && !self.declared_fields.contains(&field_override.first_segment()) {
                 self.report_unknown_field(
                     &struct_name,
@@ -77,7 +56,11 @@ impl<'r> Fields<'r> {
     fn report_unknown_field(&self, struct_name: &str, key: &str, span: SourceSpan) {
         let title = format!("{struct_name} has no field `{}`", sanitize_input(key));
         let diagnostic = Diagnostic::error(Code::S101, span, title).label("unknown field");
-        let diagnostic = diagnostic.suggest(key, self.declared_fields.iter().copied());
+        // A field that is already present is no fix.
+        let absent = self.declared_fields.iter().copied().filter(|it| {
+            self.entry(it).is_none() || self.overrides.iter().any(|set| set.starts_with(key))
+        });
+        let diagnostic = diagnostic.suggest(key, absent);
         let fields = join_names_or_none(&self.declared_fields);
         self.cx.report(diagnostic.note(format!(
             "fields of {struct_name}: {fields}   (`stormglass explain {}`)",
@@ -150,7 +133,7 @@ impl<'r> Fields<'r> {
             "" => String::new(),
             command => format!("   (`stormglass {command}`)"),
         };
-        let note = format!("choose from: {}{command_hint}", join_names(names()));
+        let note = format!("choose from: {}{command_hint}", join_relevant_names(name, names()));
         self.cx.report(diagnostic.note(note));
     }
 }

@@ -99,17 +99,10 @@ impl<'r> Fields<'r> {
     fn all_items(&self, name: &str, node: Node<'r>) -> Vec<Node<'r>> {
         let items = match node.raw.map(|raw| (raw, raw.parse_shallow())) {
             None => Vec::new(),
+            Some((raw, _)) if raw.origin == Origin::Removed => Vec::new(),
             Some((_, ShallowValue::List(items))) => items,
-            Some((raw, other)) => {
-                let title = format!("`{name}` must be a list, `[ .. ]`");
-                let diagnostic = Diagnostic::error(Code::S104, raw.span, title)
-                    .label(format!("found {}", other.describe()));
-                let diagnostic = diagnostic.note(self.reference_note(name));
-                let SourceSpan { start, end, .. } = raw.span;
-                let edits = vec![(start..start, "[".to_owned()), (end..end, "]".to_owned())];
-                self.cx.report(diagnostic.help("enclose it in square brackets", edits));
-                return Vec::new();
-            }
+            // A list of one item needs no brackets.
+            Some((raw, _)) => vec![raw],
         };
         let mut nodes: Vec<Node<'r>> = items.into_iter().map(Node::from_raw).collect();
         for item_override in node.overrides {

@@ -528,9 +528,9 @@ impl<P: Node> Cluster for TypedCluster<'_, P> {
     fn format_state(&self, node: NodeId) -> String {
         let Process { program, disk, .. } = &self.processes[node.index()];
         if *disk == P::Disk::default() {
-            return format!("{program:#?}");
+            return format!("{program:?}");
         }
-        format!("{program:#?}\ndisk {disk:#?}")
+        format!("{program:?}\ndisk {disk:?}")
     }
 
     fn format_layers(&self, node: NodeId) -> Vec<String> {

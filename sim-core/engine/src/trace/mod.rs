@@ -18,6 +18,7 @@ pub mod frame;
 mod interner;
 mod record;
 mod recorder;
+mod state_diff;
 pub mod text;
 
 pub use fields::EventFields;
@@ -26,6 +27,7 @@ pub use record::{
     DropReason, FaultName, RequestOrigin, StringId, Trace, TraceEvent, TraceEventKind, ValueInfo,
 };
 pub use recorder::{EVENTS_PER_CHUNK, Recorder, TraceSink};
+pub use state_diff::StateDiff;
 
 /// The version of the simulation model. Within one version, a scenario and a seed produce the same trace on every
 /// platform.

@@ -126,8 +126,10 @@ impl Transport {
             local_nodes,
             messages,
             inbound,
+            outbox,
             ..
         } = self;
+        // Returns whether the datagram is valid.
         let mut decode = |endpoints: Option<(NodeId, NodeId)>, datagram: &[u8]| {
             if let Some(probe) = Probe::decode(cluster, datagram) {
                 *clock_datagrams += 1;
@@ -135,32 +137,46 @@ impl Transport {
                 if let Some(sync) = clock_sync.as_mut().filter(|_| is_authentic) {
                     sync.receive(probe);
                 }
-                return;
+                return true;
             }
             // The decoder counts invalid datagrams itself.
-            let _ = decoder.decode_between(endpoints, datagram, now, |message| {
-                if !demultiplex(message, local_nodes, inbound) {
-                    messages.count(ReceiveOutcome::Rejected(InputError::NotLocal));
-                }
-            });
+            decoder
+                .decode_between(endpoints, datagram, now, |message| {
+                    if !demultiplex(message, local_nodes, inbound) {
+                        messages.count(ReceiveOutcome::Rejected(InputError::NotLocal));
+                    }
+                })
+                .is_ok()
         };
-        let mut result = Ok(());
+        let (mut result, mut rejected_source) = (Ok(()), None);
         let datagram_count = sockets.receive(|received: ReceivedDatagram<'_>| {
             if received.truncated {
                 return;
             }
             let Some(sessions) = sessions else {
-                return decode(None, received.bytes);
+                if !decode(None, received.bytes) {
+                    rejected_source = Some(received.source);
+                }
+                return;
             };
             let local =
                 received.node.expect("an encrypted transport should have no multicast socket");
+            let failures =
+                |sessions: &Sessions| sessions.stats().bad_tag + sessions.stats().malformed;
+            let failures_before = failures(sessions);
             match sessions.receive(local, received.bytes, Instant::now()) {
-                Ok(Some((peer, plaintext))) => decode(Some((peer, local)), &plaintext),
+                Ok(Some((peer, plaintext))) => _ = decode(Some((peer, local)), &plaintext),
+                Ok(None) if failures(sessions) > failures_before => {
+                    rejected_source = Some(received.source)
+                }
                 Ok(None) => (),
                 Err(error) => result = Err(error),
             }
         })?;
         result?;
+        if let Some((sync, source)) = clock_sync.as_mut().zip(rejected_source) {
+            sync.unauthenticated.extend(outbox.node_at(source));
+        }
         decoder.expire(now);
         Ok(datagram_count)
     }

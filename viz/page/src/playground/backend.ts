@@ -13,11 +13,24 @@ export interface ScenarioDocument {
   text: string;
 }
 
-/** The problems of a document, and the values of its controls if it is valid. Values are RON. */
+/** The values of the controls. Values are RON. */
+export interface Controls {
+  seed: string;
+  params: [string, string | null][];
+  protocol: string | null;
+  protocols: [value: string, description: string][];
+  operation: string | null;
+  are_links_assumed: boolean;
+}
+
+/** A diagnostic, with the replacements that fix it. */
+export type Problem = Diagnostic & { edits: { from: number; to: number; insert: string }[] };
+
+/** The problems of a document, and its controls if it is valid. */
 export interface Analysis {
-  diagnostics: Diagnostic[];
+  diagnostics: Problem[];
   variants: string[];
-  controls: { seed: string; params: [string, string | null][]; protocol: string | null; protocols: [value: string, description: string][]; operation: string | null } | null;
+  controls: Controls | null;
 }
 
 /** A change to a scenario. `send` is the ID of an event. */
@@ -42,7 +55,7 @@ interface Requests {
   state: [About<{ node: number; event: number }>, Inspection];
   set: [About<{ path: string[]; value: string }>, string];
   edit: [About<{ action: Action }>, string];
-  sweep: [About<{ protocols: string[]; with_faults: boolean }>, { charts: [light: string, dark: string]; periodic: string[] }];
+  sweep: [About<{ protocols: string[]; with_faults: boolean }>, [light: string, dark: string]];
   search: [About, { runs: number } & ({ property: string; text: string } | { inconclusive: number; unchecked: string[] })];
 }
 

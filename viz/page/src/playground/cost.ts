@@ -19,12 +19,16 @@ export async function showCost(document: ScenarioDocument, controls: Analysis["c
   select.onchange = () => toggle(select.value);
   faults.onchange = replot;
   byId("compared").replaceChildren(...protocols.map((it) => el("button", { type: "button", "aria-label": `Remove ${it}`, on: { click: () => toggle(it) } }, `${it} ×`)));
-  byId("close-cost").onclick = () => (byId("cost").hidden = true);
   byId("chart").replaceChildren();
-  byId("cost").hidden = false;
-  const { charts, periodic } = await call("sweep", { document, protocols, with_faults: faults.checked }, job);
-  const warning = periodic.length === 0 ? "" : el("p", {}, `The counts for ${periodic.join(", ")} include messages that are sent even without a request, such as heartbeats. They overstate the cost of one request.`);
+  [byId("plot").hidden, byId("cost-options").hidden] = [true, false];
+  const charts = await call("sweep", { document, protocols, with_faults: faults.checked }, job);
   // An image cannot run scripts, whatever its text contains.
   const [light, dark] = charts.map((it) => `data:image/svg+xml,${encodeURIComponent(it)}`);
-  byId("chart").replaceChildren(warning, el("picture", {}, el("source", { srcset: dark, media: "(prefers-color-scheme: dark)" }), el("img", { src: light, alt: "Messages against the number of nodes" })));
+  byId("chart").replaceChildren(el("picture", {}, el("source", { srcset: dark, media: "(prefers-color-scheme: dark)" }), el("img", { src: light, alt: "Messages against the number of nodes" })));
+}
+
+/** Removes the chart, which no longer describes the document. */
+export function clearCost(): void {
+  byId("chart").replaceChildren();
+  [byId("plot").hidden, byId("cost-options").hidden] = [false, true];
 }

@@ -3,12 +3,12 @@
 import { type CompletionContext, autocompletion } from "@codemirror/autocomplete";
 import { defaultKeymap, history, historyKeymap, invertedEffects, isolateHistory, undo } from "@codemirror/commands";
 import { StreamLanguage, bracketMatching, syntaxHighlighting } from "@codemirror/language";
-import { type Diagnostic, setDiagnostics } from "@codemirror/lint";
+import { setDiagnostics } from "@codemirror/lint";
 import { StateEffect, StateField, Transaction } from "@codemirror/state";
 import { EditorView, highlightActiveLine, hoverTooltip, keymap, lineNumbers } from "@codemirror/view";
 import { classHighlighter } from "@lezer/highlight";
 import { byId, el } from "../dom.ts";
-import { type ScenarioDocument, call } from "./backend.ts";
+import { type Problem, type ScenarioDocument, call } from "./backend.ts";
 
 /** Maximum number of diagnostics that are shown. */
 const DIAGNOSTICS_MAX = 50;
@@ -70,26 +70,25 @@ export class Editor {
     while (path === old.path && from < text.length && text[from] === old.text[from]) from++;
     this.view.dispatch({
       changes: { from, to: old.text.length, insert: text.slice(from) }, effects: setOrigin.of({ path, variant }),
-      ...(text !== old.text && { selection: { anchor: from }, effects: [setOrigin.of({ path, variant }), ...this.reveal(from)] }),
+      ...(text !== old.text && { selection: { anchor: from }, effects: [setOrigin.of({ path, variant }), EditorView.scrollIntoView(from, { y: "center" })] }),
       annotations: [isolateHistory.of("full"), Transaction.addToHistory.of(old.path + old.text !== "")],
     });
   }
 
-  /** On a phone, the editor is below the run, and scrolling to it would hide the result of an action. */
-  private reveal(position: number): StateEffect<unknown>[] {
-    return byId("editor").getBoundingClientRect().bottom <= innerHeight + 1 ? [EditorView.scrollIntoView(position, { y: "center" })] : [];
-  }
-
   /** Underlines the diagnostics, and lists them below the text. */
-  showDiagnostics(all: Diagnostic[]): void {
+  showDiagnostics(all: Problem[]): void {
     const [{ view }, shown] = [this, all.slice(0, DIAGNOSTICS_MAX)];
+    const { doc } = view.state;
     view.dispatch(setDiagnostics(view.state, shown));
-    byId("problems").replaceChildren(...shown.map(({ from, severity, message }) => {
+    byId("problems").replaceChildren(...shown.map(({ from, severity, message, edits }) => {
+      // The positions refer to the text that was validated.
+      const fix = () => view.state.doc === doc && view.dispatch({ changes: edits });
+      const quickFix = edits.length > 0 ? el("button", { type: "button", class: "copy", on: { click: fix } }, "Apply the suggested fix") : "";
       const click = () => {
         view.dispatch({ selection: { anchor: from }, scrollIntoView: true });
         view.focus();
       };
-      return el("li", { class: severity }, el("button", { type: "button", on: { click } }, `Line ${view.state.doc.lineAt(from).number}: ${message}`));
+      return el("li", { class: severity }, el("button", { type: "button", on: { click } }, `Line ${view.state.doc.lineAt(from).number}: ${message}`), quickFix);
     }), all.length > shown.length ? `and ${all.length - shown.length} more` : "");
   }
 }

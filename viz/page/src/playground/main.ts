@@ -7,12 +7,13 @@ import { stepStart } from "../history.ts";
 import { Page, type PageHost } from "../page.ts";
 import { copyToClipboard } from "../panel.ts";
 import { Run } from "../run.ts";
+import { showPane } from "../stage.ts";
+import { hideActions, showActions } from "./actions.ts";
 import { draft, fromFragment, save, toFragment } from "./address.ts";
 import { type Action, type Analysis, type Job, type ScenarioDocument, call, fetchJson, isLive } from "./backend.ts";
-import { compared, showCost } from "./cost.ts";
+import { clearCost, compared, showCost } from "./cost.ts";
 import { Editor } from "./editor.ts";
 import { showGallery } from "./gallery.ts";
-import { showInterference } from "./interference.ts";
 import { showSettings } from "./settings.ts";
 import { showStatus, startTask } from "./task.ts";
 
@@ -35,7 +36,11 @@ let inspection = new AbortController();
 const sleep = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
 
 const host: PageHost = {
-  paused: (animation) => showInterference(animation, apply),
+  pick: (picked) => analysis.controls && !("stale" in dataset) && showActions(picked, analysis.controls, apply),
+  opened: (tab) => {
+    byId("hint").style.opacity = tab === "diagram" || tab === "animation" ? "1" : "0";
+    settle().then(plotIfShown);
+  },
   load: (time) => refresh(true, Math.round(time)),
   inspect: (run, event) => {
     inspection.abort();
@@ -49,14 +54,18 @@ function refresh(waits = false, at_ns?: number): void {
   const start = performance.now();
   dataset.stale = "";
   showStatus("");
-  byId("chart").replaceChildren();
+  clearCost();
+  hideActions();
   pending = startTask("Running", async (job) => {
     if (waits) await sleep(PAUSE_MS);
     const source = editor.document;
     analysis = await call("validate", { document: source }, job);
     editor.showDiagnostics(analysis.diagnostics);
-    showControls();
-    if (!analysis.controls) throw new Error("The scenario has errors, which are listed below its text.");
+    showSettings(analysis, source.variant, (variant) => editor.update({ variant }), set);
+    if (!analysis.controls) {
+      showPane("source", true);
+      throw new Error("The scenario has errors, which are listed below its text.");
+    }
     const run = new Run(await decode(await call("run", { document: source, at_ns }, job)));
     job.signal.throwIfAborted();
     const isEdit = !isOpening && shown?.document.path === source.path && shown.document.variant === source.variant;
@@ -68,15 +77,8 @@ function refresh(waits = false, at_ns?: number): void {
     dataset.fingerprint = run.result.fingerprint;
     delete dataset.stale;
     performance.measure("update", { start });
-    if (!byId("cost").hidden) plot();
+    plotIfShown();
   });
-}
-
-function showControls(): void {
-  showSettings(analysis, editor.document.variant, (variant) => editor.update({ variant }), set);
-  const [input, example] = [byId<HTMLInputElement>("operation"), analysis.controls?.operation ?? ""];
-  if (analysis.controls && input.defaultValue !== example) input.value = input.defaultValue = example;
-  input.disabled = example === "";
 }
 
 /** Replaces the text with the backend's edited version. */
@@ -94,13 +96,17 @@ function set(path: string[], value: string): void {
 }
 
 function apply(action: Action): void {
-  if ("stale" in dataset) showStatus("The run on screen is out of date.");
-  else edit((job) => call("edit", { document: editor.document, action }, job));
+  edit((job) => call("edit", { document: editor.document, action }, job));
 }
 
 /** Waits for the current edit and its run, which new work would cancel. */
 async function settle(): Promise<void> {
   for (let awaited; awaited !== pending;) await (awaited = pending);
+}
+
+/** Plots the cost if its tab is open and has no other charts. */
+function plotIfShown(): void {
+  if (shown?.page.tab === "charts" && !shown.run.metadata.metrics && !("stale" in dataset) && !byId("chart").hasChildNodes()) plot();
 }
 
 function plot(): void {
@@ -113,7 +119,7 @@ async function search(job: Job): Promise<void> {
   const found = await call("search", { document: editor.document }, job);
   if ("text" in found) {
     open({ text: found.text, variant: null });
-    showStatus(`Run ${found.runs} of the search violated ${found.property}. The editor shows the minimized scenario. Undo restores the original.`);
+    showStatus(`Run ${found.runs} of the search violated ${found.property}. This is the minimized scenario. Undo restores the original.`);
   } else {
     const unchecked = found.unchecked.length > 0 ? ` Not checked under random faults: ${found.unchecked.join("; ")}.` : "";
     const isViolated = shown?.run.result.properties.some((it) => it.verdict === "violated");
@@ -122,7 +128,7 @@ async function search(job: Job): Promise<void> {
 }
 
 function open(source: Partial<ScenarioDocument>): void {
-  byId("cost").hidden = isOpening = true;
+  isOpening = true;
   editor.update(source);
 }
 
@@ -165,7 +171,9 @@ async function start(): Promise<void> {
   }
 }
 
-byId("animation").append(byId("interfere"));
+byId("charts").append(byId("cost"));
+byId("hint").textContent = "Click a node or a message to inject a fault.";
+showPane("source", false);
 byId("browse").onclick = () => showGallery((name) => call("open", { name }).then(open, showStatus)).catch(showStatus);
 byId("plot").onclick = () => settle().then(plot);
 byId("search").onclick = () => settle().then(() => startTask("Searching", search));

@@ -1,4 +1,4 @@
-// The controls above the editor: the variant, the protocol, the seed and the parameters.
+// The controls for the variant and the protocol in the header, and for the seed and the parameters above the editor.
 
 import { byId, el } from "../dom.ts";
 import type { Analysis } from "./backend.ts";
@@ -8,8 +8,7 @@ const PARAMS_MAX = 24;
 
 /** Renders the controls. An invalid scenario keeps the previous ones. */
 export function showSettings({ variants, controls }: Analysis, variant: string | null, setVariant: (name: string | null) => void, set: (path: string[], value: string) => void): void {
-  const container = byId("settings");
-  const focused = container.querySelector<HTMLInputElement>(":focus")?.name;
+  const focused = document.querySelector<HTMLInputElement>(":is(#selection, #settings) :focus")?.name;
   const labels: Element[] = [];
   const add = (name: string, value: string, change: (value: string) => void, options?: [value: string, label: string][]) => {
     if (options?.every(([it]) => it !== value)) options.push([value, value]);
@@ -20,14 +19,15 @@ export function showSettings({ variants, controls }: Analysis, variant: string |
   };
   if (variants.length > 0 || variant !== null) add("Variant", variant ?? "", (name) => setVariant(name || null), ["", ...variants].map((it) => [it, it || "none"]));
   if (controls) {
-    if (controls.protocol) add("Protocol", controls.protocol, (value) => set(["protocol"], value), controls.protocols.map(([it, description]) => [it, `${it}: ${description}`]));
+    if (controls.protocol) add("Protocol", controls.protocol, (value) => set(["protocol"], value), controls.protocols.map(([it, description]) => [it, it === controls.protocol ? it : `${it}: ${description}`]));
     add("Seed", controls.seed, (value) => set(["seed"], value));
     for (const [name, source] of controls.params.slice(0, PARAMS_MAX)) {
       add(name, source?.replace(/^"|"$/g, "") ?? "", (value) => set(["params", name], /^(-?[\d.]+|true|false|".*")$/.test(value) ? value : JSON.stringify(value)));
     }
   } else {
-        labels.push(...container.querySelectorAll("label:not(:has([name=Variant]))"));
+        labels.push(...document.querySelectorAll(":is(#selection, #settings) label:not(:has([name=Variant]))"));
 }
-  container.replaceChildren(...labels);
-  if (focused) container.querySelector<HTMLElement>(`[name="${CSS.escape(focused)}"]`)?.focus();
+  byId("selection").replaceChildren(...labels.filter((it) => it.querySelector("select")));
+  byId("settings").replaceChildren(...labels.filter((it) => !it.querySelector("select")));
+  if (focused) document.querySelector<HTMLElement>(`[name="${CSS.escape(focused)}"]`)?.focus();
 }

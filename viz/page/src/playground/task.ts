@@ -12,6 +12,7 @@ let current: AbortController | undefined;
 export function showStatus(message: string | Error): void {
   byId("status").className = message instanceof Error ? "error" : "";
   byId("status").textContent = message instanceof Error ? message.message : message;
+  byId("status").onclick = () => showStatus("");
 }
 
 /** Cancels the current work and starts new work, whose errors appear in the status line. */

@@ -37,5 +37,5 @@ mod tests;
 pub use journal::{Journal, JournalEntry, JournalWrite};
 pub use message::{Message, ReplicationMessage};
 pub use metadata::LeaderAndIsr;
-pub use protocol_spec::InSyncSettings;
+pub use protocol_spec::InSyncReplicasSettings;
 pub use server::{Acks, IsrServer, ServerSettings, ServerTimer};

@@ -28,7 +28,7 @@ const CONTROLLER: NodeId = NodeId(0);
     ..LogSettings::MARKS.split_at(5).1,
     LogSettings::MARKS[4],
 )]
-pub struct InSyncSettings {
+pub struct InSyncReplicasSettings {
     /// Number of brokers, starting at node 1. Node 0 is the controller. It replaces a leader that has been silent for
     /// the `session` timeout.
     #[setting(default = 1, range = 1..=MAX_COUNT)]
@@ -54,13 +54,13 @@ pub struct InSyncSettings {
     max_replica_lag: SimDuration,
     /// Flush interval; records are acknowledged before they are on disk. Default: write each record before
     /// acknowledging it.
-    #[setting(name = "flush", positive)]
+    #[setting(name = "flush_every", positive)]
     flush_interval: Option<SimDuration>,
     #[setting(value = LogSettings::read_with(reader, true))]
     log: LogSettings,
 }
 
-impl ProtocolSpec for InSyncSettings {
+impl ProtocolSpec for InSyncReplicasSettings {
     const INFO: ProtocolInfo = ProtocolInfo {
         name: "InSyncReplicas",
         description: "Kafka-style partitioned log with in-sync replicas (ISR)",
@@ -152,7 +152,7 @@ impl ProtocolSpec for InSyncSettings {
     }
 }
 
-impl InSyncSettings {
+impl InSyncReplicasSettings {
     fn validate(&mut self, reader: &dyn Reader) {
         let brokers = u64::from(self.brokers);
         let total = brokers + u64::from(self.consumers);

@@ -31,7 +31,7 @@ use macros::payload;
 
 use super::message::{ConsumerMessage, Message};
 use super::queue_state::QueueState;
-use super::settings::{BrokerSettings, QueueSettings};
+use super::settings::{BrokerSettings, QueueConfig};
 use super::store::{QueueChange, QueueStore};
 use crate::withheld::Withheld;
 use crate::{ConfirmStatus, IndicationOnly, MessageId, Messaging, ProducerMessage, Publish};
@@ -139,7 +139,7 @@ impl<Q> Broker<Q> {
     /// Creates a broker with empty queues.
     #[must_use]
     pub fn new(settings: BrokerSettings) -> Self {
-        let new_queue = |queue: &QueueSettings| QueueState::new(settings.order, &queue.consumers);
+        let new_queue = |queue: &QueueConfig| QueueState::new(settings.order, &queue.consumers);
         Broker {
             queues: settings.queues.iter().map(new_queue).collect(),
             settings,

@@ -175,7 +175,7 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
     }
 
     /// Returns the offsets of the messages that were dead-lettered from `queue` into a terminal queue (see
-    /// `QueueSettings::is_terminal`). Skips offsets below `from`.
+    /// `QueueConfig::is_terminal`). Skips offsets below `from`.
     fn dead_letter_offsets(&self, queue: usize, from: u64) -> Vec<u64> {
         let from_queue = self.store.source_queues.range(from..);
         let from_queue = from_queue.filter(|(_, source)| **source == queue_number(queue));

@@ -5,7 +5,7 @@ use super::*;
 /// Returns settings with three queues: `a` (consumed by node 1), `b` (consumed by node 2) and `c` (no consumer). The
 /// fanout exchange `x` is bound to `a` and `b`. The argument sets the dead-letter target of `a`.
 fn exchange_settings(dead_letter_target: Option<&str>) -> BrokerSettings {
-    let queue = |consumer: &[u32], dead_letter_target: Option<&str>| QueueSettings {
+    let queue = |consumer: &[u32], dead_letter_target: Option<&str>| QueueConfig {
         dead_letter_target: dead_letter_target.map(Text::from),
         ..one_queue(consumer, None).remove(0)
     };
@@ -82,7 +82,7 @@ fn unroutable_message_is_dropped_or_rejected() {
 fn request_with_another_producers_reply_queue_is_rejected() {
     let mut settings = exchange_settings(None);
     settings.queues[2] =
-        QueueSettings { requester: Some(NodeId(4)), ..one_queue(&[4], None).remove(0) };
+        QueueConfig { requester: Some(NodeId(4)), ..one_queue(&[4], None).remove(0) };
     let properties =
         MessageProperties { reply_to: Text::from("c"), ..MessageProperties::default() };
     let effects = receive_publish(&mut broker(settings), 0, publish_with("a", properties));
@@ -127,7 +127,7 @@ fn replay_returns_dead_letters_to_source_queue() {
 fn acknowledged_request_enqueues_a_reply() {
     let mut settings = exchange_settings(None);
     settings.queues[2] =
-        QueueSettings { requester: Some(PRODUCER), ..one_queue(&[PRODUCER.0], None).remove(0) };
+        QueueConfig { requester: Some(PRODUCER), ..one_queue(&[PRODUCER.0], None).remove(0) };
     let mut harness = broker(settings);
     let reply_to = Text::from("c");
     let properties = MessageProperties { reply_to, ..MessageProperties::default() };

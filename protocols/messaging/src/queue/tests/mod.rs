@@ -30,11 +30,11 @@ type TestConsumer = Consumer<FairLoss>;
 const PRODUCER: NodeId = NodeId(3);
 const VISIBILITY_TIMEOUT: SimDuration = SimDuration::from_secs(30);
 
-fn one_queue(consumers: &[u32], ttl: Option<SimDuration>) -> Vec<QueueSettings> {
-    vec![QueueSettings {
+fn one_queue(consumers: &[u32], ttl: Option<SimDuration>) -> Vec<QueueConfig> {
+    vec![QueueConfig {
         consumers: consumers.iter().copied().map(NodeId).collect(),
         ttl,
-        ..QueueSettings::default()
+        ..QueueConfig::default()
     }]
 }
 

@@ -366,9 +366,14 @@ impl AnyEngine<'_> {
                 clock.update_drift_rate(now);
                 self.record_fault_end(node, None, number);
             }
-            // A clock offset persists until the clock is stepped, and a node that left is absent until it joins again.
-            Action::ClockSkew { .. }
-            | Action::ClockStep { .. }
+            Action::ClockSkew { node, offset } => {
+                let clock = &mut self.processes.fault_state(node).clock;
+                clock.offset = clock.offset.saturating_sub(offset);
+                clock.skews.retain(|it| *it != number);
+                self.record_fault_end(node, None, number);
+            }
+            // A step is permanent, and a node that left is absent until it joins again.
+            Action::ClockStep { .. }
             | Action::Leave(_)
             | Action::CorruptFile(..)
             | Action::Join(_) => (),
