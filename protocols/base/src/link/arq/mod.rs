@@ -17,16 +17,17 @@
 
 mod congestion;
 mod frame;
+mod peer_map;
 mod receive_window;
 mod rtt;
 mod send_buffer;
 
-use alloc::collections::BTreeMap;
 use core::fmt;
 
 use kernel::prelude::*;
 use macros::payload;
 
+use peer_map::PeerMap;
 use receive_window::Admission;
 use rtt::{JITTER_STEPS, with_jitter};
 use send_buffer::{SendBuffer, UnackedMessage};
@@ -139,7 +140,7 @@ pub(super) struct Arq<M> {
     config: RetransmissionConfig,
     /// The current incarnation of this process.
     incarnation: u32,
-    send_buffers: BTreeMap<NodeId, SendBuffer<M>>,
+    send_buffers: PeerMap<SendBuffer<M>>,
     /// The total number of unacknowledged messages in all send windows.
     unacked_count: u64,
     /// The expiry time of the timer, if it is armed. It is never later than the earliest retransmission deadline.
@@ -152,7 +153,7 @@ impl<M: Payload> Arq<M> {
         Arq {
             config,
             incarnation: 0,
-            send_buffers: BTreeMap::new(),
+            send_buffers: PeerMap::new(),
             unacked_count: 0,
             timer_deadline: None,
             receiver_state: ReceiverState::EMPTY,
@@ -180,21 +181,26 @@ impl<M: Payload> Arq<M> {
                 continue;
             }
             let pace = self.config.congestion_control;
-            let outbox = self.send_buffers.entry(to).or_insert_with(|| SendBuffer::new(pace));
+            let outbox = self.send_buffers.get_or_insert_with(to, || SendBuffer::new(pace));
             match outbox.enqueue(msg.clone(), self.config.max_backlog) {
-                Ok(()) => self.fill_window(to, fx),
+                Ok(first) => self.fill_window(to, first, fx),
                 Err(send_buffer::BacklogFull) => fx.mark(BACKLOG_FULL),
             }
         }
     }
 
-    /// Transmits messages from the backlog while the send window has space.
-    fn fill_window<P: ArqLayer<M>>(&mut self, to: NodeId, fx: &mut impl Effects<P>) {
-        let Some(buffer) = self.send_buffers.get_mut(&to) else {
+    /// Transmits `first`, and then messages from the backlog while the send window has space.
+    fn fill_window<P: ArqLayer<M>>(
+        &mut self,
+        to: NodeId,
+        mut first: Option<M>,
+        fx: &mut impl Effects<P>,
+    ) {
+        let Some(buffer) = self.send_buffers.get_mut(to) else {
             return;
         };
         let mut deadline = None;
-        while let Some(msg) = buffer.dequeue() {
+        while let Some(msg) = first.take().or_else(|| buffer.dequeue()) {
             let now = fx.monotonic();
             let timeout = match self.config.rto {
                 Rto::Estimated => buffer.rtt.rto_with_backoff(buffer.backoffs),
@@ -298,7 +304,7 @@ impl<M: Payload> Arq<M> {
         if id.incarnation != self.incarnation {
             return;
         }
-        let Some(buffer) = self.send_buffers.get_mut(&from) else {
+        let Some(buffer) = self.send_buffers.get_mut(from) else {
             return;
         };
         let now = fx.monotonic();
@@ -314,7 +320,7 @@ impl<M: Payload> Arq<M> {
                 let deadline = buffer.next_deadline;
                 self.arm_timer_by(now, deadline, fx);
             }
-            self.fill_window(from, fx);
+            self.fill_window(from, None, fx);
             self.disarm_if_idle(fx);
         }
     }
@@ -330,7 +336,7 @@ impl<M: Payload> Arq<M> {
         let now = fx.monotonic();
         self.timer_deadline = None;
         let mut receivers_with_space = alloc::vec::Vec::new();
-        for (to, buffer) in &mut self.send_buffers {
+        for (to, buffer) in self.send_buffers.iter_mut() {
             if buffer.next_deadline > now {
                 continue;
             }
@@ -343,16 +349,17 @@ impl<M: Payload> Arq<M> {
             }
             if abandoned_count > 0 {
                 self.unacked_count -= u64::from(abandoned_count);
-                receivers_with_space.push(*to);
+                receivers_with_space.push(to);
             }
             buffer.on_timer(now);
-            retransmit(&self.config, self.incarnation, *to, buffer, now, fx);
+            retransmit(&self.config, self.incarnation, to, buffer, now, fx);
             buffer.update_next_deadline();
         }
         for to in receivers_with_space {
-            self.fill_window(to, fx);
+            self.fill_window(to, None, fx);
         }
-        if let Some(deadline) = self.send_buffers.values().map(|buffer| buffer.next_deadline).min()
+        if let Some(deadline) =
+            self.send_buffers.iter().map(|(_, buffer)| buffer.next_deadline).min()
             && self.unacked_count > 0
         {
             self.arm_timer_by(now, deadline, fx);

@@ -1,11 +1,12 @@
 //! Duplicate detection at the receiver: a watermark and a fixed-size bitmap per sender.
 
-use alloc::collections::BTreeMap;
+use alloc::boxed::Box;
 
 use kernel::id::NodeId;
 use serde::{Deserialize, Serialize};
 
 use super::frame::{TransmissionId, Watermark};
+use super::peer_map::PeerMap;
 
 /// The size of the send and receive windows, in sequence numbers.
 pub const WINDOW_SIZE: u64 = 1_024;
@@ -17,8 +18,8 @@ const BITMAP_WORDS: usize = 16;
 struct ReceiveWindow {
     /// The start of the window. Every lower sequence number was received or will never be sent again.
     watermark: u64,
-    /// A circular bitmap, indexed by sequence number modulo the window size.
-    bits: [u64; BITMAP_WORDS],
+    /// A circular bitmap, indexed by sequence number modulo the window size. It exists only while there is a gap.
+    bits: Option<Box<[u64; BITMAP_WORDS]>>,
 }
 
 /// The status of a sequence number relative to the receive window.
@@ -30,7 +31,7 @@ enum SeqStatus {
 }
 
 impl ReceiveWindow {
-    const EMPTY: ReceiveWindow = ReceiveWindow { watermark: 0, bits: [0; BITMAP_WORDS] };
+    const EMPTY: ReceiveWindow = ReceiveWindow { watermark: 0, bits: None };
 
     fn status(&self, seq: u64) -> SeqStatus {
         match seq.checked_sub(self.watermark) {
@@ -56,7 +57,10 @@ impl ReceiveWindow {
     /// Inserts a sequence number whose status is [`SeqStatus::New`].
     fn insert(&mut self, seq: u64) {
         let (word, bit) = bit_position(seq);
-        self.bits[word] |= bit;
+        match seq == self.watermark && seq < u64::MAX {
+            true => self.watermark += 1,
+            false => self.bits.get_or_insert_default()[word] |= bit,
+        }
         self.advance_watermark();
     }
 
@@ -70,12 +74,15 @@ impl ReceiveWindow {
 
     fn is_set(&self, seq: u64) -> bool {
         let (word, bit) = bit_position(seq);
-        self.bits[word] & bit != 0
+        self.bits.as_ref().is_some_and(|bits| bits[word] & bit != 0)
     }
 
     fn clear(&mut self, seq: u64) {
         let (word, bit) = bit_position(seq);
-        self.bits[word] &= !bit;
+        self.bits.take_if(|bits| {
+            bits[word] &= !bit;
+            bits.iter().all(|word| *word == 0)
+        });
     }
 }
 
@@ -84,10 +91,15 @@ fn bit_position(seq: u64) -> (usize, u64) {
     ((seq / 64 % BITMAP_WORDS as u64) as usize, 1 << (seq % 64))
 }
 
-/// The receive windows for all senders. A window takes 152 bytes and is allocated when its sender's first message
-/// arrives.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct ReceiverState(BTreeMap<NodeId, PeerState>);
+/// The receive windows for all senders. A window takes 24 bytes, and 128 more while a message is missing.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct ReceiverState(PeerMap<PeerState>);
+
+impl Default for ReceiverState {
+    fn default() -> Self {
+        ReceiverState::EMPTY
+    }
+}
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 struct PeerState {
@@ -112,7 +124,7 @@ pub(super) enum Admission {
 
 impl ReceiverState {
     /// The initial state, with no received messages.
-    pub(in crate::link) const EMPTY: ReceiverState = ReceiverState(BTreeMap::new());
+    pub(in crate::link) const EMPTY: ReceiverState = ReceiverState(PeerMap::new());
 
     /// Reapplies a delivery that was written to stable storage.
     pub(in crate::link) fn restore(
@@ -127,7 +139,7 @@ impl ReceiverState {
     /// Classifies a message, and records it if it is new.
     pub(super) fn admit(&mut self, from: NodeId, id: TransmissionId, base: u64) -> Admission {
         let initial_state = PeerState { incarnation: id.incarnation, window: ReceiveWindow::EMPTY };
-        let peer = self.0.entry(from).or_insert_with(|| initial_state.clone());
+        let peer = self.0.get_or_insert_with(from, || initial_state.clone());
         if id.incarnation < peer.incarnation {
             return Admission::StaleIncarnation;
         }
@@ -150,7 +162,10 @@ impl ReceiverState {
 
     /// Returns the size of the state in bytes. It does not grow with the number of messages.
     pub(super) fn size_in_bytes(&self) -> usize {
-        self.0.len() * size_of::<(NodeId, PeerState)>()
+        let size = |(_, peer): (_, &PeerState)| {
+            size_of::<PeerState>() + peer.window.bits.as_deref().map_or(0, size_of_val)
+        };
+        self.0.iter().map(size).sum()
     }
 }
 
@@ -182,7 +197,6 @@ mod tests {
                 assert_eq!(state.admit(SENDER, transmission_id(0, seq), 0), Admission::Duplicate);
             }
         }
-        assert_eq!(state.size_in_bytes(), size_of::<(NodeId, PeerState)>());
         assert!(
             state.size_in_bytes() <= 152,
             "the size should not depend on the number of messages"

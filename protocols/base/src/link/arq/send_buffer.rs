@@ -1,5 +1,6 @@
 //! The send window and the backlog for one receiver.
 
+use alloc::boxed::Box;
 use alloc::collections::VecDeque;
 
 use kernel::time::{LocalTime, SimDuration};
@@ -9,7 +10,7 @@ use super::frame::TransmissionId;
 use super::receive_window::WINDOW_SIZE;
 use super::rtt::RttEstimator;
 
-/// The sender's state for one receiver.
+/// The sender's state for one receiver. A large cluster has one per pair of nodes, so the parts that few pairs need are boxed.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct SendBuffer<M> {
     /// The lowest unacknowledged sequence number, which belongs to the first slot of `window`.
@@ -17,8 +18,9 @@ pub(super) struct SendBuffer<M> {
     /// The send window, indexed by sequence number minus `base`. A slot is `None` if its message was acknowledged or
     /// abandoned. The first slot is never `None`.
     window: VecDeque<Option<UnackedMessage<M>>>,
-    /// Messages that are waiting for space in the window.
-    backlog: VecDeque<M>,
+    /// Messages that are waiting for space in the window. It is never empty.
+    #[expect(clippy::box_collection, reason = "a pointer is a quarter of the size")]
+    backlog: Option<Box<VecDeque<M>>>,
     pub(super) rtt: RttEstimator,
     /// The number of times that the timeout has doubled since the last RTT sample. New messages start with it.
     pub(super) backoffs: u32,
@@ -27,7 +29,7 @@ pub(super) struct SendBuffer<M> {
     /// A lower bound on the retransmission deadlines in the window.
     pub(super) next_deadline: LocalTime,
     /// The congestion control state, or `None` if congestion control is disabled.
-    congestion: Option<CongestionState>,
+    congestion: Option<Box<CongestionState>>,
 }
 
 /// A message that has been sent but not yet acknowledged.
@@ -57,10 +59,11 @@ pub(super) struct BacklogFull;
 impl<M> SendBuffer<M> {
     pub(super) fn new(congestion_control: CongestionControl) -> Self {
         SendBuffer {
-            congestion: (congestion_control == CongestionControl::Aimd).then(CongestionState::new),
+            congestion: (congestion_control == CongestionControl::Aimd)
+                .then(|| Box::new(CongestionState::new())),
             base: 0,
             window: VecDeque::new(),
-            backlog: VecDeque::new(),
+            backlog: None,
             rtt: RttEstimator(None),
             backoffs: 0,
             last_ack_at: None,
@@ -68,21 +71,26 @@ impl<M> SendBuffer<M> {
         }
     }
 
-    /// Appends a message to the backlog, or fails if the backlog is full.
-    pub(super) fn enqueue(&mut self, msg: M, max_backlog: u32) -> Result<(), BacklogFull> {
-        // A message that can enter the window immediately does not count against the backlog limit.
-        if self.has_space() && self.backlog.is_empty() || self.backlog.len() < max_backlog as usize
-        {
-            self.backlog.push_back(msg);
-            Ok(())
-        } else {
-            Err(BacklogFull)
+    /// Returns the message if it can enter the window immediately, and otherwise appends it to the backlog.
+    pub(super) fn enqueue(&mut self, msg: M, max_backlog: u32) -> Result<Option<M>, BacklogFull> {
+        match self.backlog.as_ref().map_or(0, |it| it.len()) {
+            0 if self.has_space() => return Ok(Some(msg)),
+            length if length < max_backlog as usize => {
+                self.backlog.get_or_insert_default().push_back(msg)
+            }
+            _ => return Err(BacklogFull),
         }
+        Ok(None)
     }
 
     /// Removes and returns the oldest message in the backlog, if the window has space for it.
     pub(super) fn dequeue(&mut self) -> Option<M> {
-        if self.has_space() { self.backlog.pop_front() } else { None }
+        if self.backlog.is_none() || !self.has_space() {
+            return None;
+        }
+        let msg = self.backlog.as_mut()?.pop_front();
+        self.backlog.take_if(|it| it.is_empty());
+        msg
     }
 
     /// Returns whether a new message can be sent. A message that was acknowledged out of order still occupies its slot,
@@ -105,6 +113,10 @@ impl<M> SendBuffer<M> {
     /// Adds a message to the send window and returns its sequence number.
     pub(super) fn push(&mut self, pending: UnackedMessage<M>) -> u64 {
         self.next_deadline = self.next_deadline.min(pending.deadline);
+        // The first push would otherwise allocate four slots.
+        if self.window.capacity() == 0 {
+            self.window.reserve_exact(1);
+        }
         self.window.push_back(Some(pending));
         self.base + self.window.len() as u64 - 1
     }

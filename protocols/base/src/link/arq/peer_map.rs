@@ -1,0 +1,96 @@
+//! A compact map with one value per peer.
+
+use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
+use core::fmt;
+
+use kernel::id::NodeId;
+use serde::{Deserialize, Serialize};
+
+/// A map from nodes to values, in blocks of 64 consecutive nodes.
+///
+/// With many peers, it takes half the memory of a `BTreeMap`, whose leaves are half empty, and a lookup has fewer cache misses.
+#[derive(Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub(super) struct PeerMap<T>(BTreeMap<u32, Block<T>>);
+
+#[derive(Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
+struct Block<T> {
+    /// One bit for each node that has a value.
+    present: u64,
+    /// The values in the order of their nodes.
+    values: Vec<T>,
+}
+
+impl<T> Block<T> {
+    /// Returns the index of a node's value, or else the index at which to insert it.
+    const fn search(&self, node: NodeId) -> Result<usize, usize> {
+        let bit = 1 << (node.0 % 64);
+        let index = (self.present & (bit - 1)).count_ones() as usize;
+        if self.present & bit == 0 { Err(index) } else { Ok(index) }
+    }
+}
+
+fn nodes(block: u32, present: u64) -> impl Iterator<Item = NodeId> {
+    let clear_lowest = |bits: &u64| Some(bits & bits.wrapping_sub(1));
+    core::iter::successors(Some(present), clear_lowest)
+        .take_while(|bits| *bits != 0)
+        .map(move |bits| NodeId(64 * block + bits.trailing_zeros()))
+}
+
+impl<T> PeerMap<T> {
+    pub(super) const fn new() -> Self {
+        PeerMap(BTreeMap::new())
+    }
+
+    pub(super) fn get_mut(&mut self, node: NodeId) -> Option<&mut T> {
+        let block = self.0.get_mut(&(node.0 / 64))?;
+        let index = block.search(node).ok()?;
+        block.values.get_mut(index)
+    }
+
+    pub(super) fn get_or_insert_with(&mut self, node: NodeId, value: impl FnOnce() -> T) -> &mut T {
+        let block = self
+            .0
+            .entry(node.0 / 64)
+            .or_insert_with(|| Block { present: 0, values: Vec::with_capacity(1) });
+        let index = block.search(node).unwrap_or_else(|index| {
+            block.present |= 1 << (node.0 % 64);
+            block.values.insert(index, value());
+            index
+        });
+        &mut block.values[index]
+    }
+
+    /// Iterates in the order of the nodes.
+    pub(super) fn iter(&self) -> impl Iterator<Item = (NodeId, &T)> {
+        self.0.iter().flat_map(|(number, block)| nodes(*number, block.present).zip(&block.values))
+    }
+
+    pub(super) fn iter_mut(&mut self) -> impl Iterator<Item = (NodeId, &mut T)> {
+        self.0
+            .iter_mut()
+            .flat_map(|(number, block)| nodes(*number, block.present).zip(&mut block.values))
+    }
+}
+
+impl<T: fmt::Debug> fmt::Debug for PeerMap<T> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_map().entries(self.iter()).finish()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn behaves_like_a_btree_map() {
+        let (mut map, mut reference) = (PeerMap::new(), BTreeMap::new());
+        for node in (0..900).map(|step| NodeId(step * step % 331)).chain([NodeId(u32::MAX)]) {
+            assert_eq!(map.get_mut(node), reference.get_mut(&node));
+            *map.get_or_insert_with(node, || node.0 / 2) += 1;
+            *reference.entry(node).or_insert(node.0 / 2) += 1;
+        }
+        assert!(map.iter().eq(reference.iter().map(|(node, value)| (*node, value))));
+    }
+}
