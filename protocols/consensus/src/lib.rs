@@ -12,6 +12,7 @@ pub mod atomic_commit;
 mod ben_or;
 mod paxos;
 pub mod pbft;
+mod pending;
 mod port;
 mod port_spec;
 pub mod property;

@@ -13,6 +13,7 @@ use super::message::{
     Checkpoint, Message, OrderedRequest, PreparedCertificate, Proposal, SignedViewChange,
     StableCheckpoint, ViewChangeTimer,
 };
+use crate::pending::PendingRequests;
 use crate::replicated_log::{LogIndication, LogRequest, ReplicatedLog};
 
 /// PBFT settings. All replicas must use the same values.
@@ -75,7 +76,7 @@ pub struct Pbft<C> {
     /// Buffered `PrePrepare` messages for views that this replica has not entered yet, by view and sequence number.
     pub(super) buffered_pre_prepares: BTreeMap<(u64, u64), (Proposal<C>, Signature)>,
     /// Commands that this replica has received but not executed.
-    pub(super) pending_requests: Vec<C>,
+    pub(super) pending_requests: PendingRequests<C>,
     /// Whether the replica has broadcast its pending requests since it last executed a request or entered a view.
     pub(super) has_broadcast_pending: bool,
     /// Number of view changes since a request was last executed.
@@ -137,7 +138,7 @@ impl<C> Pbft<C> {
             checkpoints: BTreeMap::new(),
             view_changes: BTreeMap::new(),
             buffered_pre_prepares: BTreeMap::new(),
-            pending_requests: Vec::new(),
+            pending_requests: PendingRequests::new(),
             has_broadcast_pending: false,
             consecutive_view_changes: 0,
         }
@@ -232,7 +233,7 @@ impl<C: Payload> Pbft<C> {
         if !self.has_broadcast_pending {
             // A view change needs a quorum. Broadcast the requests so that the other replicas time out on them too.
             self.has_broadcast_pending = true;
-            for command in self.pending_requests.clone() {
+            for command in self.pending_requests.to_vec() {
                 fx.send(Group::Others, Message::Request(command));
             }
         } else if self.status == Status::Normal || self.has_view_change_quorum(fx) {

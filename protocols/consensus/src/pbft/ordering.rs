@@ -249,7 +249,7 @@ impl<C: Payload> Pbft<C> {
             self.last_executed += 1;
             self.executed_since_checkpoint.push(request.clone());
             if let OrderedRequest::Command(command) = request {
-                self.pending_requests.retain(|pending| *pending != command);
+                self.pending_requests.remove(&command);
                 let index = self.last_executed;
                 fx.indicate(LogIndication::Committed { index, command });
             }
@@ -363,7 +363,7 @@ impl<C: Payload> Pbft<C> {
         self.checkpoints = self.checkpoints.split_off(&(sequence_number + 1));
         self.reproposals = self.reproposals.split_off(&(sequence_number + 1));
         if self.is_primary(fx) {
-            for command in self.pending_requests.clone() {
+            for command in self.pending_requests.to_vec() {
                 self.order_request(command, fx);
             }
         }

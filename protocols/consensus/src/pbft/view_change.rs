@@ -203,7 +203,7 @@ impl<C: Payload> Pbft<C> {
                 self.send_pre_prepare(sequence_number, request, fx);
             }
         }
-        for command in self.pending_requests.clone() {
+        for command in self.pending_requests.to_vec() {
             self.forward_to_primary(command, fx);
         }
         let future_pre_prepares = self.buffered_pre_prepares.split_off(&(view + 1, 0));

@@ -18,7 +18,7 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
         if self.settings.learners
             && let ClientRequest::Remove(node) = request
         {
-            self.pending_requests.retain(|pending| *pending != ClientRequest::Add(node));
+            self.pending_requests.remove(&ClientRequest::Add(node));
         }
         if self.pending_requests.is_empty() {
             fx.arm(Timer::Submit, self.settings.election_timeout_max);
@@ -32,7 +32,12 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
         if self.pending_requests.is_empty() {
             return;
         }
-        for request in self.pending_requests.clone() {
+        // During an outage, the requests pile up and there is no server to send them to.
+        let can_forward =
+            self.leader_id.is_some() || self.settings.has_bug(Bug::AppendsBeforeElected);
+        for request in
+            if can_forward { self.pending_requests.to_vec() } else { alloc::vec::Vec::new() }
+        {
             if !self.is_in_flight(&request) {
                 self.forward_to_leader(request, fx);
             }
@@ -50,8 +55,12 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
 
     /// Removes a committed command from the pending requests.
     pub(super) fn on_command_committed(&mut self, command: &C) {
-        let is_same_command = |request: &ClientRequest<C>| matches!(request, ClientRequest::Command(other_command) if other_command == command);
-        self.pending_requests.retain(|request| !is_same_command(request));
+        if !self.pending_requests.is_empty() {
+            self.pending_requests.remove(&ClientRequest::Command(command.clone()));
+        }
+        if self.uncommitted.get(command) == Some(&self.commit_index) {
+            self.uncommitted.0.remove(command);
+        }
     }
 
     /// Sends a request to the leader once, or executes it if this server is the leader.
@@ -94,10 +103,7 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
         let ClientRequest::Command(command) = request else {
             return false;
         };
-        let uncommitted = self.persistent.log.entries_after(self.commit_index, u32::MAX);
         self.is_leader()
-            && uncommitted
-                .iter()
-                .any(|entry| matches!(&entry.payload, EntryPayload::Command(other_command) if other_command == command))
+            && self.uncommitted.get(command).is_some_and(|index| *index > self.commit_index)
     }
 }

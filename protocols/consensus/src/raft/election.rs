@@ -128,6 +128,15 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
             learners: BTreeMap::new(),
             transfer_target: None,
         });
+        let entries = self.persistent.log.entries_after(self.commit_index, u32::MAX).iter();
+        let commands =
+            entries.zip(self.commit_index + 1..).filter_map(|(entry, index)| {
+                match &entry.payload {
+                    EntryPayload::Command(command) => Some((command.clone(), index)),
+                    _ => None,
+                }
+            });
+        self.uncommitted.0 = commands.collect();
         fx.disarm(Timer::Election);
         if self.settings.check_quorum {
             fx.arm(Timer::Election, self.settings.election_timeout_min);

@@ -44,6 +44,9 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
         fx: &mut impl Effects<Self>,
     ) -> DiskWrite<C> {
         let (term, prev_index) = (self.persistent.current_term, self.persistent.log.last().index);
+        if let EntryPayload::Command(command) = &payload {
+            self.uncommitted.0.insert(command.clone(), prev_index + 1);
+        }
         let write = DiskWrite::Entries { prev_index, entries: vec![LogEntry { term, payload }] };
         self.persistent.apply(write.clone());
         self.update_peers(fx);

@@ -11,6 +11,8 @@ use super::message::ClientRequest;
 use super::persistent_state::PersistentState;
 use super::progress::FollowerProgress;
 use super::settings::Settings;
+use crate::pending::PendingRequests;
+use kernel::property::Ignored;
 
 /// A Raft server that replicates a log of commands `C` over links `Q`.
 ///
@@ -42,7 +44,9 @@ pub struct Raft<C, Q> {
     /// A partially received snapshot: the term of the sending leader, and the chunks received so far.
     pub(super) partial_snapshot: Option<(u64, Snapshot)>,
     /// Local requests that are not committed yet.
-    pub(super) pending_requests: Vec<ClientRequest<C>>,
+    pub(super) pending_requests: PendingRequests<ClientRequest<C>>,
+    /// For a leader, the last index of each command that is not committed. The log determines it.
+    pub(super) uncommitted: Ignored<BTreeMap<C, u64>>,
     /// Whether this server starts an election when it first boots.
     pub(super) campaigns_at_start: bool,
     link: PhantomData<fn() -> Q>,
@@ -118,7 +122,8 @@ impl<C, Q> Raft<C, Q> {
             commit_index: 0,
             last_leader_contact: None,
             partial_snapshot: None,
-            pending_requests: Vec::new(),
+            pending_requests: PendingRequests::new(),
+            uncommitted: Ignored(BTreeMap::new()),
             link: PhantomData,
         }
     }

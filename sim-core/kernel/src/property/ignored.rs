@@ -17,8 +17,15 @@ use std::ops::{Deref, DerefMut};
 ///
 /// assert_eq!(("decided", Ignored(3)), ("decided", Ignored(8)));
 /// ```
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Copy, Default)]
 pub struct Ignored<T>(pub T);
+
+/// Omits the value, so that explanations do not list its changes.
+impl<T> core::fmt::Debug for Ignored<T> {
+    fn fmt(&self, f: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {
+        f.write_str("()")
+    }
+}
 
 impl<T> PartialEq for Ignored<T> {
     fn eq(&self, _: &Self) -> bool {
