@@ -3,30 +3,41 @@
 
 Usage: scaling.py STORMGLASS [PROTOCOL...]
 
-For the length, each scenario comes from `stormglass new scenario`, so it asserts every property that the protocol
-guarantees. Its first operation is repeated for the whole run. The fixed cost of a minimal run is subtracted.
+Every protocol runs the scenario from `stormglass new scenario`, which asserts the properties that the protocol guarantees. Its first
+operation is repeated in three ways: spread over a long run, in a burst, and while its node is isolated. The fixed cost of a minimal
+run is subtracted. Valgrind is slow, so it counts only the cases whose CPU time looks superlinear.
 """
 
 import re
+import resource
 import subprocess
 import sys
 import tempfile
+from functools import partial
 from pathlib import Path
 
 from commands import count_instructions
 
-PROTOCOLS = """
-    ReliableLink EagerMulticast UniformMajorityAck CausalMulticast IsisMulticast Bracha PushGossip
-    HeartbeatDetector Swim QuorumRegister RicartAgrawala LeaseManager RetryRpc Services Queue PartitionedLog
-    InSyncReplicas Topics TwoPhaseCommit Raft Pbft ReplicatedService
-""".split()
-OPERATIONS = 250
-PERIOD_MS = 100
+OPERATIONS = 2000
+# The time between two operations in microseconds, and whether their node is isolated meanwhile.
+PATTERNS = {"length": (50_000, False), "burst": (1, False), "outage": (1_000, True)}
 MAX_FACTOR = 2.3
+MIN_SECONDS = 0.1  # Shorter times are mostly noise.
+VERDICTS = (0, 1, 3)  # An outage can exceed the fault model, so a run may fail.
+# Protocols or cases that are known to be superlinear, and the reason.
+SUPERLINEAR = {
+    "AntiEntropy, length": "a digest lists every message",
+    "CausalPastMulticast": "a message carries its causal past",
+    "Crdt": "a message carries the whole state",
+    "ReplicatedService, burst": "calls time out in the backlog, and their retries add to it",
+    "ReplicatedService, outage": "calls time out in the backlog, and their retries add to it",
+    "RumorMongering, burst": "each message scans the rumors that are hot at the same time",
+    "RumorMongering, outage": "each message scans the rumors that are hot at the same time",
+}
 
 # In these scenarios, the number of events is linear in the parameter `n`. A latency of seconds keeps all operations pending at once.
 SLOW = 'network: (latency: Uniform(min: "1s", max: "1100ms"))'
-BURST = 'every: "100us", from: "2s", count: "n"'
+BURST = 'every: "100us", at: "2s", count: "n"'
 MULTICAST = 'nodes: "n", workload: [(at: "1ms", node: 0, do: Multicast("x"))], expect: ["always no_duplication", "always no_creation"]'
 SIZE = 4000  # Large enough that both runs include the periodic measurements of memory.
 SCENARIOS = {
@@ -36,56 +47,86 @@ SCENARIOS = {
     ("RetryRpc", "concurrency"): f"protocol: RetryRpc, nodes: 2, {SLOW}, workload: [({BURST}, node: 1, do: Call(Read))]",
     ("IsisMulticast", "concurrency"): f'protocol: IsisMulticast, links: Assumed(Reliable), nodes: 3, {SLOW}, '
     f'workload: [({BURST}, node: 1, do: Multicast("x"))]',
+    ("Raft", "concurrency"): f'protocol: Raft(timeout: 5s, heartbeat_every: 1s), nodes: 3, {SLOW}, stop: (at: 30s), '
+    'workload: [(every: 100us, at: 20s, count: "n", node: 0, do: Append("x"))]',
+    ("Raft", "backlog"): 'protocol: Raft, nodes: 5, network: (latency: Uniform(1ms, 5ms)), stop: (at: "n * 200us + 5s"), '
+    'workload: [(every: 200us, at: 1s, count: "n", node: 0, do: Append("x"))], faults: [Isolate(0, at: 900ms, for: "n * 200us")]',
     ("BestEffortMulticast", "nodes"): f"protocol: BestEffortMulticast, links: Reliable, {MULTICAST}",
     ("PushGossip", "nodes"): f"protocol: PushGossip(fanout: 3), {MULTICAST}",
     ("RetryRpc", "nodes"): 'protocol: RetryRpc, nodes: "n", workload: [(at: "1ms", node: All, do: Call(Read))]',
 }
 
 
-def count_for_length(stormglass, scenario, operations):
-    """Returns the number of instructions of a run with the given number of operations."""
-    length_ms = operations * PERIOD_MS
-    jobs = re.findall(r'(node: (?:\d+|\[.*?\]), do: .*?\)?)\)[,\]]', scenario.read_text())
-    if "Topics" in scenario.name:  # A message without subscribers would cost nothing.
-        subscriptions = ['(at: "1ms", node: 2, do: Subscribe("hello"))']
-    else:
-        subscriptions = []
-    repeated = [f'(every: "{PERIOD_MS}ms", from: "1s", count: {operations}, {job})' for job in jobs[:1]]
-    options = ["--set", f"workload=[{', '.join(subscriptions + repeated)}]", "--set", f'stop.at="{length_ms + 2000}ms"']
-    return count_run(stormglass, scenario, options)
+def list_protocols(stormglass):
+    """Returns the names of the protocols that need no external program."""
+    listing = subprocess.run([stormglass, "list", "protocols"], capture_output=True, text=True, check=True).stdout
+    return re.findall(r"^  ([A-Z][a-z]\w+) ", listing.split("Your own programs")[0], re.MULTILINE)
 
 
-def count_run(stormglass, scenario, options):
-    """Returns the number of instructions of a run that passes or is inconclusive."""
-    return count_instructions(stormglass, ["run", scenario, "--trace", "off", *options], exit_codes=(0, 3))
+def pattern_options(scenario, pattern, operations):
+    """Returns the options that repeat the scenario's first operation, or `None` if the protocol has no operations."""
+    period_us, is_isolated = PATTERNS[pattern]
+    length_us = operations * period_us
+    job = re.search(r"node: (\w+|\[.*?\]), do: .*?\)?(?=\)[,\]])", scenario.read_text())
+    if not job and pattern != "length":
+        return None
+    # A message without subscribers would cost nothing.
+    workload = ['(at: 1ms, node: 2, do: Subscribe("hello"))'] if "Topics" in scenario.name else []
+    workload += [f"(at: 1s, every: {period_us}us, count: {operations}, {job[0]})"] if job else []
+    options = ["--set", f"workload=[{', '.join(workload)}]", "--set", f"stop.at={length_us + 6_000_000}us"]
+    if is_isolated:
+        node = re.search(r"\d+|$", job[1])[0] or 0
+        options += ["--set", f"faults=[Isolate({node}, at: 990ms, for: {length_us + 20_000}us)]", "--set", "stop.when=Never"]
+    return options
 
 
-def measure(stormglass, directory, is_selected):
-    """Yields the name of each case, and its instructions at a minimal size, at a base size and at twice that size."""
+def cases(stormglass, directory, protocols):
+    """Yields the name and the scenario of each case, its base size, and a function that returns the options for a size."""
     for (protocol, dimension), fields in SCENARIOS.items():
-        if is_selected(protocol):
-            scenario = Path(directory, "s.ron")
+        if protocol in protocols:
+            scenario = Path(directory, f"{protocol}-{dimension}.ron")
             scenario.write_text(f'(name: "s", params: {{"n": 5}}, {fields})')
-            yield f"{protocol}, {dimension}", [count_run(stormglass, scenario, ["-p", f"n={n}"]) for n in (5, SIZE, 2 * SIZE)]
-    for protocol in filter(is_selected, PROTOCOLS):
+            yield f"{protocol}, {dimension}", scenario, SIZE, lambda n: ["-p", f"n={n}"]
+    for protocol in protocols:
         command = [stormglass, "new", "scenario", protocol, "--protocol", protocol]
         subprocess.run(command, cwd=directory, capture_output=True, check=True)
         scenario = Path(directory, f"{protocol}.ron")
-        # The bound on `messages` applies to a single operation.
-        scenario.write_text(re.sub(r'"messages [^"]*",', "", scenario.read_text()))
-        yield f"{protocol}, length", [count_for_length(stormglass, scenario, n) for n in (1, OPERATIONS, 2 * OPERATIONS)]
+        # Only safety properties remain, because bounds and deadlines apply to a single operation without faults.
+        scenario.write_text(re.sub(r'^ +"(?!always )[^"]*",', "", scenario.read_text(), flags=re.MULTILINE))
+        for pattern in PATTERNS:
+            if pattern_options(scenario, pattern, 1):
+                yield f"{protocol}, {pattern}", scenario, OPERATIONS, partial(pattern_options, scenario, pattern)
+
+
+def cpu_time(stormglass, arguments, directory):
+    """Returns the CPU time of a command in seconds, or infinity if it takes more than a minute."""
+    before = sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2])
+    try:
+        result = subprocess.run([stormglass, *arguments], cwd=directory, capture_output=True, text=True, timeout=60, check=False)
+    except subprocess.TimeoutExpired:
+        return float("inf")
+    if result.returncode not in VERDICTS:
+        sys.exit(f"error: {arguments} failed\n{result.stderr}")
+    return sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2]) - before
 
 
 def main():
-    known = {*PROTOCOLS, *(protocol for protocol, _ in SCENARIOS)}
-    selected = set(sys.argv[2:]) or known
-    if len(sys.argv) < 2 or not selected <= known:
+    if len(sys.argv) < 2:
         sys.exit(__doc__)
     stormglass, failed = Path(sys.argv[1]).resolve(), []
     with tempfile.TemporaryDirectory() as directory:
-        for name, (fixed, small, large) in measure(stormglass, directory, lambda protocol: protocol in selected):
+        for name, scenario, size, options in cases(stormglass, directory, sys.argv[2:] or list_protocols(stormglass)):
+            if reason := SUPERLINEAR.get(name) or SUPERLINEAR.get(name.split(",")[0]):
+                print(f"{name:36} skipped: {reason}")
+                continue
+            commands = [["run", scenario, "--trace", "off", *options(n)] for n in (5, size, 2 * size, 4 * size)]
+            fixed, small, large = (cpu_time(stormglass, commands[index], directory) for index in (0, 1, 3))
+            if large - fixed < max(MAX_FACTOR**2 * (small - fixed), MIN_SECONDS):
+                print(f"{name:36} {small:6.2f} s, and {large:.2f} s for four times the size", flush=True)
+                continue
+            fixed, small, large = (count_instructions(stormglass, command, VERDICTS) for command in commands[:3])
             factor = (large - fixed) / (small - fixed)
-            print(f"{name:32} {(small - fixed) / 1e6:8.1f} million instructions, times {factor:.2f}", flush=True)
+            print(f"{name:36} {(small - fixed) / 1e6:6.0f} million instructions, times {factor:.2f} for twice the size", flush=True)
             if factor > MAX_FACTOR:
                 failed.append(name)
     if failed:

@@ -110,10 +110,10 @@ fn one_pass_reports_the_errors_behind_a_misspelled_name() {
         faults: [CrashStop(nodes: [0], at: "1 fortnight")], expect: ["always no_duplicaton"])"#;
     let reported: Vec<&str> =
         read_text(text).diagnostics.iter().map(|it| &text[it.span.range()]).collect();
-    for mistake in
+    for error in
         ["BasicMulticast", "7", "Broadcast", "CrashStop", "nodes", "fortnight", "no_duplicaton"]
     {
-        assert!(reported.iter().any(|it| it.contains(mistake)), "{mistake}: {reported:?}");
+        assert!(reported.iter().any(|it| it.contains(error)), "{error}: {reported:?}");
     }
 }
 

@@ -118,10 +118,10 @@ macro_rules! declare_keywords {
 
         options! {
             pub(super) $table: ($metadata_type, OptionParser<$name>) = $vocabulary
-            $(#[doc = $help] $example => (($($metadata)?), |#[allow(unused_variables)] f| $name::$variant {$(
+            $(#[doc = $help] $example => (($($metadata)?), |_fields| $name::$variant {$(
                 $field:
-                    $(f.field(stringify!($field), $form, $field_help.trim_ascii_start()))?
-                    $({ let parse: OptionParser<$type> = $parser; parse(f) })?,
+                    $(_fields.field(stringify!($field), $form, $field_help.trim_ascii_start()))?
+                    $({ let parse: OptionParser<$type> = $parser; parse(_fields) })?,
             )*}),)+
         }
 

@@ -256,11 +256,24 @@ impl OutputChecker {
     }
 }
 
-/// Removes the tags of combined ports, and adds the name of the type unless the value starts with one.
-fn with_kind(kind: &str, mut value: Value) -> Value {
-    while let Some(side) = ["Left", "Right"].into_iter().find(|it| value.get(it).is_some()) {
-        value = value[side].take();
+/// Removes the tags of combined ports and state machines, at any depth.
+fn remove_sides(value: &mut Value) {
+    let is_tagged = |value: &Value, side| {
+        value.as_object().is_some_and(|it| it.len() == 1 && it.contains_key(side))
+    };
+    while let Some(side) = ["Left", "Right"].into_iter().find(|it| is_tagged(value, *it)) {
+        *value = value[side].take();
     }
+    match value {
+        Value::Array(items) => items.iter_mut().for_each(remove_sides),
+        Value::Object(fields) => fields.values_mut().for_each(remove_sides),
+        _ => (),
+    }
+}
+
+/// Adds the name of the type unless the value starts with one.
+fn with_kind(kind: &str, mut value: Value) -> Value {
+    remove_sides(&mut value);
     let key = value.as_object().filter(|it| it.len() == 1).and_then(|it| it.keys().next());
     let has_kind = kind.is_empty()
         || value == kind

@@ -11,6 +11,7 @@
 //! Limitations: over best-effort multicast, a lost message permanently blocks all messages that causally depend on it,
 //! regardless of their sender.
 
+use alloc::collections::BTreeMap;
 use alloc::vec;
 use alloc::vec::Vec;
 use core::fmt;
@@ -56,15 +57,11 @@ pub struct CausalMulticast<P, G> {
     next_seq: u32,
     /// Number of messages delivered from each process (the vector clock `V` in the book).
     delivered: Vec<u32>,
-    /// Messages that are waiting for their causal predecessors, in arrival order.
-    pending: Vec<Pending<P>>,
+    /// Messages that are waiting for their causal predecessors, by origin, sequence number and position in the arrival order.
+    pending: BTreeMap<(NodeId, u32, u64), VectorClockMessage<P>>,
+    /// Number of arrivals since `pending` was last empty.
+    arrivals: u64,
     guarantee: PhantomData<fn() -> G>,
-}
-
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
-struct Pending<P> {
-    origin: NodeId,
-    data: VectorClockMessage<P>,
 }
 
 impl<P, G> CausalMulticast<P, G> {
@@ -74,7 +71,8 @@ impl<P, G> CausalMulticast<P, G> {
         CausalMulticast {
             next_seq: 0,
             delivered: Vec::new(),
-            pending: Vec::new(),
+            pending: BTreeMap::new(),
+            arrivals: 0,
             guarantee: PhantomData,
         }
     }
@@ -122,26 +120,41 @@ impl<P: Payload, G: AtLeast<Reliable>> CausalMulticast<P, G> {
         if !is_well_formed || data.vector_clock[origin.index()] < self.delivered[origin.index()] {
             return fx.mark("causal_vector_rejected");
         }
-        let pending = Pending { origin, data };
-        if !self.is_deliverable(&pending) {
+        if !self.is_deliverable(origin, &data) {
             fx.mark("causal_waited");
+            self.arrivals += 1;
+            self.pending.insert((origin, data.vector_clock[origin.index()], self.arrivals), data);
+            return;
         }
-        self.pending.push(pending);
-        while let Some(index) =
-            self.pending.iter().position(|candidate| self.is_deliverable(candidate))
-        {
-            let Pending { origin, data } = self.pending.remove(index);
+        let mut next = Some((origin, data));
+        while let Some((origin, data)) = next {
             let count = &mut self.delivered[origin.index()];
             *count = count.saturating_add(1);
             fx.indicate(Deliver { origin, payload: data.payload });
+            next = self.take_deliverable();
         }
     }
 
+    /// Removes the deliverable message that arrived first. Only the next message of each origin can be deliverable.
+    fn take_deliverable(&mut self) -> Option<(NodeId, VectorClockMessage<P>)> {
+        if self.pending.is_empty() {
+            self.arrivals = 0;
+            return None;
+        }
+        let origins = (0..).map(NodeId).zip(&self.delivered);
+        let (&key, _) = origins
+            .flat_map(|(origin, &seq)| {
+                self.pending.range((origin, seq, 0)..=(origin, seq, u64::MAX))
+            })
+            .filter(|((origin, ..), data)| self.is_deliverable(*origin, data))
+            .min_by_key(|((.., arrival), _)| *arrival)?;
+        Some((key.0, self.pending.remove(&key)?))
+    }
+
     /// Returns whether all causal predecessors of the message have been delivered.
-    fn is_deliverable(&self, Pending { origin, data }: &Pending<P>) -> bool {
-        let enough = data.vector_clock.iter().zip(&self.delivered);
-        let place = origin.index();
-        data.vector_clock[place] == self.delivered[place] && enough.into_iter().all(|(w, v)| w <= v)
+    fn is_deliverable(&self, origin: NodeId, data: &VectorClockMessage<P>) -> bool {
+        data.vector_clock[origin.index()] == self.delivered[origin.index()]
+            && data.vector_clock.iter().zip(&self.delivered).all(|(w, v)| w <= v)
     }
 }
 
