@@ -82,7 +82,7 @@ testBoth("breaks a multicast, fixes it and compares the costs, with a keyboard",
   await tab.keyboard.press("Enter");
   await tabTo("#crash-after");
   await rerun(tab, () => tab.keyboard.press("Enter"));
-  assert.match(await tab.innerText(".violation"), /agreement[^]*node 0 crashed/);
+  assert.match(await tab.innerText(".violation"), /agreement[^]*n0 crashes/);
   await tabTo("[name=Protocol]");
   await rerun(tab, () => tab.keyboard.press("E"));
   assert.match(await tab.innerText("#summary"), /EagerMulticast[^]*Passed/);
@@ -147,7 +147,7 @@ testBoth("each action is an edit that can be reproduced, shared and undone", asy
   });
   const [text, fingerprint] = [await textOf(tab), await fingerprintOf(tab)];
   for (const [button, edit] of actions) {
-    await tab.click(["#drop", "#delay"].includes(button) ? ".line.send .description" : ".names button");
+    await tab.click(["#drop", "#delay"].includes(button) ? ".line.send .description:has-text('n1')" : ".names button");
     await click(tab, button);
     assert.match(await textOf(tab), edit);
     assert.notEqual(await fingerprintOf(tab), fingerprint);
