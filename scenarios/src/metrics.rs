@@ -46,7 +46,7 @@ pub(crate) fn is_builtin(name: &str) -> bool {
 pub(crate) fn missing_value_reason(name: &str) -> &'static str {
     match name {
         MESSAGES_PER_REQUEST => {
-            "nothing to measure: there was no request, or the background traffic is unknown because a fault depends on the workload"
+            "nothing to measure: there was no request, or the background traffic is unknown because the run is in real time or a fault depends on the workload"
         }
         "steps" => "not measured in a run of this size",
         "rounds" => {

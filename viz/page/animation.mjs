@@ -35,7 +35,7 @@ await pointAt(".names button:first-child");
 await tab.click(".names button");
 await pointAt("#crash-after");
 await tab.click("#crash-after");
-await show("crashed");
+await show("Failed");
 await pointAt("[name=Protocol]");
 await tab.selectOption("[name=Protocol]", "EagerMulticast");
 await show("EagerMulticast");

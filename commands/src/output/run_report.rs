@@ -325,7 +325,8 @@ impl<'a> RunReport<'a> {
                 plural(counters.fragmented, "message")
             )?;
         }
-        if let Some(client) = run.blocked_client {
+        let has_metrics = scenario.expect.iter().any(|it| it.kind.metric().is_some());
+        if let Some(client) = run.blocked_client.filter(|_| has_metrics) {
             writeln!(
                 text,
                 "  {} {} was blocked on one request for {} from {}; ratios and latencies omit the requests that it would have made (coordinated omission), so use `every` or `rate` instead of `clients`",

@@ -165,7 +165,8 @@ codes! {
             p999), as in `p99(delivery_latency) <= 4s`. To restrict a metric to a time window, write `METRIC after 5s \
             op EXPR`, `before` or `between 5s and 10s`. `recovery(METRIC op EXPR) <= 2s` bounds the recovery time \
             after the last fault. To restrict an assertion to some nodes, write `for nodes [0, 2..=5]: always P` or \
-            `for 90% of nodes: always P`. Any assertion can end with `where EXPR`.",
+            `for 90% of nodes: always P`. `node 3 outputs 'a'` matches an output by its fields. Any assertion \
+            can end with `where EXPR`.",
         "expect: [\"messages are few\"],",
         "expect: [\"messages <= 20\"],",
     S140:

@@ -47,7 +47,7 @@ pub struct ServersSettings {
     client: String,
     /// Environment variables, in addition to `PATH`, `HOME`, `HOSTNAME`, `ADDRESS`, `INDEX` and `SERVERS`.
     env: Named<String>,
-    /// Marks, each with a text. A node emits the mark for each line of its log that contains the text.
+    /// Marks, each with a text. A node emits the mark for each log line or satisfied assertion that contains the text.
     marks: Named<String>,
     /// Directory that the commands see as `/scenario`, relative to the scenario file.
     directory: PathBuf,

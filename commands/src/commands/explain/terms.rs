@@ -3,7 +3,7 @@
 use crate::output::console::wrap_words;
 
 /// Keywords of assertions and node sets, and terms that appear in reports.
-pub(super) const TERMS: [(&str, &str); 16] = [
+pub(super) const TERMS: [(&str, &str); 18] = [
     (
         "Marked",
         "`Crash(node: Marked(\"leader_elected\"), at: \"1s\")`: the node that most recently recorded this mark \
@@ -56,6 +56,16 @@ pub(super) const TERMS: [(&str, &str); 16] = [
             Otherwise the run is inconclusive.",
     ),
     (
+        "outputs",
+        "`node 3 outputs 'a'`: the node has an output that matches the pattern. The subject can also be `every node`, \
+            `some node` or `no node`. A pattern can name a kind or fields, as in `Decide('x')` or `(balance: 40)`. Add \
+            `2 times` for an exact count, and `within 1s` for a deadline that is measured from the start of the run.",
+    ),
+    (
+        "program_assertions",
+        "No Antithesis SDK assertion fails, and no client exits with an error. Every `Servers` scenario checks it.",
+    ),
+    (
         "where",
         "`messages <= 20 where n == 5`: the assertion applies only if the parameters satisfy this condition.",
     ),
@@ -84,6 +94,7 @@ pub(super) fn explain_term(query: &str) -> Option<String> {
     let of = match *name {
         "inconclusive" => "a result in reports",
         "link_overhead" => "a column of a sweep",
+        "program_assertions" => "a property of real servers",
         "chaos" => "a flag of `check`",
         "Marked" | "First" | "Random" => "a set of nodes",
         _ => "a keyword of assertions",

@@ -184,7 +184,8 @@ fn fault_intervals(
             intervals.into_iter().filter(|interval| *interval != (0, end)).collect();
         let name = usize::try_from(fault).ok().and_then(|index| names.get(index));
         if let (Some(name), false) = (name, partial.is_empty()) {
-            notes.push(format!("Shaded: {name}."));
+            let prefix = if notes.is_empty() { "Shaded: " } else { "" };
+            notes.push(format!("{prefix}{name}."));
         }
         shades.extend(partial.into_iter().map(|(from, to)| Shade {
             from: MetricValue::Integer(from).to_f64(),

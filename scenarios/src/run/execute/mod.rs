@@ -119,8 +119,12 @@ impl Execution {
         panicked: Option<ProtocolPanic>,
         steps: Option<u32>,
     ) -> Execution {
-        let metrics =
+        let mut metrics =
             Metrics::from_outcome(&outcome, scenario.nodes, steps, scenario.port_metrics());
+        // A simulation shows whether there is background traffic, but not how much of it a real run has.
+        let simulated =
+            || background_traffic(scenario, &Variation::default()).filter(|it| it.sends == 0);
+        metrics.background = metrics.background.or_else(simulated);
         let time_series = MetricSampler::default().finish(
             scenario,
             metrics,

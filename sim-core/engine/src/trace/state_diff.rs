@@ -1,10 +1,15 @@
 //! The differences between the successive states of a node.
 
+use std::ops::RangeInclusive;
+
 use kernel::id::NodeId;
 use serde::Serialize;
 
+const SEPARATOR: &str = ", ";
 /// Maximum number of parts, old and new combined, that the diff skips while searching for a match.
 const MAX_RESYNC_DISTANCE: usize = 100;
+/// Most changes end within this distance, so the diff searches it first.
+const NEAR_DISTANCE: usize = 8;
 /// Number of consecutive parts that must be equal to count as a match.
 const MIN_MATCHING_PARTS: usize = 3;
 
@@ -23,71 +28,116 @@ impl StateDiff {
     /// Computes the change from the text `old`, which is empty for the initial state, to the text `new`.
     #[must_use]
     pub fn new(event: u64, node: NodeId, old: &str, new: &str) -> StateDiff {
-        // Splitting at a character is much faster than splitting at a string.
-        fn parts(text: &str) -> Vec<&str> {
-            let (mut parts, mut start) = (Vec::new(), 0);
-            for (index, _) in
-                text.match_indices(',').filter(|(index, _)| text[index + 1..].starts_with(' '))
-            {
-                parts.push(&text[start..index]);
-                start = index + 2;
+        // With a final separator, every part ends in the same way.
+        let [old, new] = [old, new]
+            .map(|it| if it.is_empty() { String::new() } else { [it, SEPARATOR].concat() });
+        let (mut old, mut new, mut steps) = (old.as_str(), new.as_str(), Vec::new());
+        // Most of a state is unchanged, so only the text around a change is split.
+        loop {
+            let (length, kept) = common_parts(old.as_bytes(), new.as_bytes());
+            (old, new) = (&old[length..], &new[length..]);
+            if old.is_empty() && new.is_empty() {
+                return StateDiff { event, node, steps };
             }
-            parts.extend((!text.is_empty()).then(|| &text[start..]));
-            parts
+            let (deleted, inserted) = changed_parts(old, new);
+            let length =
+                |parts: &[&str]| parts.iter().map(|it| it.len() + SEPARATOR.len()).sum::<usize>();
+            (old, new) = (&old[length(&deleted)..], &new[length(&inserted)..]);
+            steps.push((kept, deleted.len(), inserted.into_iter().map(str::to_owned).collect()));
         }
-        let (old, new) = (parts(old), parts(new));
-        let steps = diff_parts(&old, &new).into_iter();
-        let steps = steps.map(|(kept, deleted, inserted)| {
-            (kept, deleted, inserted.iter().map(|it| (*it).to_owned()).collect())
-        });
-        StateDiff { event, node, steps: steps.collect() }
     }
 }
 
-/// Computes a diff as steps of (parts kept, parts deleted, parts inserted). Parts after the last step are kept.
-fn diff_parts<'a>(mut old: &[&str], mut new: &'a [&'a str]) -> Vec<(usize, usize, &'a [&'a str])> {
-    let mut steps = Vec::new();
-    loop {
-        let is_equal = |(one, other): &(&&str, &&str)| one == other;
-        let kept = old.iter().zip(new).take_while(is_equal).count();
-        (old, new) = (&old[kept..], &new[kept..]);
-        if old.is_empty() && new.is_empty() {
-            return steps;
-        }
-        let (deleted, inserted) = find_resync_point(old, new);
-        steps.push((kept, deleted, &new[..inserted]));
-        (old, new) = (&old[deleted..], &new[inserted..]);
-    }
+/// Returns the length in bytes and the number of the parts with which both texts start.
+fn common_parts(old: &[u8], new: &[u8]) -> (usize, usize) {
+    const CHUNK: usize = 256;
+    let chunks = old.chunks_exact(CHUNK).zip(new.chunks_exact(CHUNK));
+    let start = CHUNK * chunks.take_while(|(one, other)| one == other).count();
+    let rest = old[start..].iter().zip(&new[start..]).take_while(|(one, other)| one == other);
+    let common = &old[..start + rest.count()];
+    let pairs = || common.iter().zip(common.get(1..).unwrap_or_default());
+    // Without a branch, the compiler vectorizes the count.
+    let is_separator = |(one, next): (&u8, &u8)| (*one == b',') & (*next == b' ');
+    let length = pairs().rposition(is_separator).map_or(0, |index| index + SEPARATOR.len());
+    (
+        length,
+        pairs().fold(0_usize, |count, pair| count.wrapping_add(usize::from(is_separator(pair)))),
+    )
 }
 
-/// Returns how many old parts and how many new parts to skip until the texts match again. If there is no match within
-/// [`MAX_RESYNC_DISTANCE`] parts, skips to the common suffix of the texts.
-fn find_resync_point(old: &[&str], new: &[&str]) -> (usize, usize) {
-    for distance in 1..=MAX_RESYNC_DISTANCE {
+/// Returns the old and the new parts until the texts match again. If there is no match within [`MAX_RESYNC_DISTANCE`]
+/// parts, returns all parts before the common suffix.
+fn changed_parts<'a>(old: &'a str, new: &'a str) -> (Vec<&'a str>, Vec<&'a str>) {
+    let split =
+        |limit| [old, new].map(|it| Vec::from_iter(it.split_terminator(SEPARATOR).take(limit)));
+    for distances in [1..=NEAR_DISTANCE, NEAR_DISTANCE + 1..=MAX_RESYNC_DISTANCE] {
+        let [mut old, mut new] = split(distances.end() + MIN_MATCHING_PARTS);
+        if let Some((deleted, inserted)) = find_resync_point(&old, &new, distances) {
+            old.truncate(deleted);
+            new.truncate(inserted);
+            return (old, new);
+        }
+    }
+    let [mut old, mut new] = split(usize::MAX);
+    while !old.is_empty() && old.last() == new.last() {
+        old.pop();
+        new.pop();
+    }
+    (old, new)
+}
+
+/// Returns how many old parts and how many new parts to skip until the texts match again. Their sum is in `distances`.
+fn find_resync_point(
+    old: &[&str],
+    new: &[&str],
+    distances: RangeInclusive<usize>,
+) -> Option<(usize, usize)> {
+    for distance in distances {
         for deleted in distance.saturating_sub(new.len())..=distance.min(old.len()) {
             let (one, other) = (&old[deleted..], &new[distance - deleted..]);
             let next = one.len().min(MIN_MATCHING_PARTS);
             if next > 0 && other.len() >= next && one[..next] == other[..next] {
-                return (deleted, distance - deleted);
+                return Some((deleted, distance - deleted));
             }
         }
     }
-    let ends = old.iter().rev().zip(new.iter().rev());
-    let last = ends.take_while(|(one, other)| one == other).count();
-    (old.len() - last, new.len() - last)
+    None
 }
 
 #[cfg(test)]
 mod tests {
+    use proptest::prelude::*;
+
     use super::*;
+
+    fn steps(old: &str, new: &str) -> Vec<(usize, usize, Vec<String>)> {
+        StateDiff::new(0, NodeId(0), old, new).steps
+    }
 
     #[test]
     fn diff_contains_only_changed_parts() {
-        let old = ["a", "1", "b", "c", "d", "x", "y", "e", "f", "g"];
-        let new = ["a", "2", "b", "c", "d", "e", "f", "g", "h"];
-        let diff = diff_parts(&old, &new);
-        assert_eq!(diff, [(1, 1, &["2"][..]), (3, 2, &[]), (3, 0, &["h"])]);
-        assert_eq!(diff_parts(&[], &["a"]), [(0, 0, &["a"][..])]);
-        assert_eq!(diff_parts(&old, &old), []);
+        let (old, new) = ("a, 1, b, c, d, x, y, e, f, g", "a, 2, b, c, d, e, f, g, h");
+        assert_eq!(
+            steps(old, new),
+            [(1, 1, vec!["2".into()]), (3, 2, vec![]), (3, 0, vec!["h".into()])]
+        );
+        assert_eq!(steps("", "a"), [(0, 0, vec!["a".into()])]);
+        assert_eq!(steps(old, old), []);
+    }
+
+    proptest! {
+        #[test]
+        fn applying_a_diff_gives_the_new_text(texts in prop::array::uniform4("(a|é|,| |, |b, ){0,200}")) {
+            let [shared, removed, added, end] = texts.each_ref().map(String::as_str);
+            let (old, new) = ([shared, removed, end].concat(), [shared, added, end].concat());
+            let mut rest = old.split(SEPARATOR).filter(|_| !old.is_empty()).map(str::to_owned);
+            let mut parts = Vec::new();
+            for (kept, deleted, inserted) in steps(&old, &new) {
+                parts.extend(rest.by_ref().take(kept).chain(inserted));
+                rest.by_ref().take(deleted).for_each(drop);
+            }
+            parts.extend(rest);
+            prop_assert_eq!(parts.join(SEPARATOR), new);
+        }
     }
 }
