@@ -82,7 +82,7 @@ export class RunAnimation {
   /** Draws everything, as is needed after a change of size or colors. */
   redraw(): void {
     const { run, timeline } = this;
-    const names = run.nodes <= LABELED_NODES_MAX ? timeline.changes.map((_, node) => el("span", {}, nodeName(node))) : [];
+    const names = run.nodes <= LABELED_NODES_MAX ? timeline.changes.map((_, node) => el("span", {}, run.metadata.roles?.[node] ?? nodeName(node))) : [];
     byId("band-names").replaceChildren(...names);
     byId("bands").style.height = `${names.length * BAND_HEIGHT || BANDS_HEIGHT}px`;
     const palette = this.host.palette();

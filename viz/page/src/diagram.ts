@@ -21,8 +21,8 @@ const HIT_RADIUS = 6;
 
 /** Padding above the first row. */
 const PADDING_TOP = 8;
-/** Description width, in pixels, below which annotations are abbreviated. */
-const NARROW = 300;
+/** Description widths, in pixels, below which annotations are abbreviated and node summaries are omitted. */
+const [NARROW, SUMMARY_WIDTH_MIN] = [480, 300];
 /** Width of the timestamp column, followed by the minimum and maximum lane width. */
 const TIME_COLUMN_WIDTH = 80;
 const [LANE_MIN, LANE_MAX] = [24, 96];
@@ -295,7 +295,8 @@ export class Diagram {
   private renderDescriptions(scene: Scene, first: number, last: number, width: number): void {
     const { run, rows, highlights, selected, line, offset } = scene;
     const { assertion, divergence } = this.content as DiagramContent;
-    const isNarrow = this.scroll.clientWidth - width < NARROW;
+    const room = this.scroll.clientWidth - width;
+    const isNarrow = room < NARROW;
     const all: HTMLElement[] = line < DESCRIPTION_HEIGHT_MIN ? this.times(scene, first, last) : [];
     let before = NaN;
     const states = new Map<number, string>();
@@ -324,7 +325,7 @@ export class Diagram {
       if (more) text.append(" ", el("small", {}, more));
       const description = el("span", { class: "description" }, text);
       // A node's summary appears in its first row on screen, and whenever it has changed since.
-      const summary = run.metadata.summaries && run.node[event] !== NONE && !isNarrow ? timelineOf(run).summary(run.node[event], event) : undefined;
+      const summary = run.metadata.summaries && run.node[event] !== NONE && room >= SUMMARY_WIDTH_MIN ? timelineOf(run).summary(run.node[event], event) : undefined;
       const state = [summary?.phase, summary?.detail].filter(Boolean).join(", ");
       if (state && state !== states.get(run.node[event]) && !run.isAtDownNode(event)) description.append(el("span", { class: "state", title: `State of ${nodeName(run.node[event])} after this step` }, state));
       states.set(run.node[event], state);

@@ -15,16 +15,13 @@ import type { Picked } from "./timeline.ts";
 import { renderWaterfall } from "./waterfall.ts";
 import { OverviewWidget } from "./overview_widget.ts";
 import * as toolbar from "./toolbar.ts";
-import { type View, ZOOM, initialView, fromLink, toLink } from "./view.ts";
+import { type View, PHONE_WIDTH_MAX, ZOOM, initialView, fromLink, toLink } from "./view.ts";
 import { formatCount, describeAsText, describeExtent } from "./describe.ts";
 
 /** Maximum number of collapsed events that one click expands. */
 const EXPAND_MAX = 200;
 /** Minimum width for two side-by-side diagrams, in pixels. */
 const SIDE_BY_SIDE_WIDTH_MIN = 860;
-
-/** Maximum width at which the panes are stacked, in pixels. */
-const PHONE_WIDTH_MAX = 900;
 
 /** The visible part of a run and its event count. */
 type VisibleRun = DiagramContent & { visibleCount: number; view: View };

@@ -56,7 +56,7 @@ export function renderSummary(run: Run, explained: number, actions: Actions): vo
       el("h1", {}, result.scenario, ...(result.variant ? [el("i", {}, ` / ${result.variant}`)] : [])),
       ...(result.description ? [el("p", { class: "scenario-description" }, result.description)] : []),
       el("p", { class: "facts" }, [`seed ${result.seed}`, ...params, `${result.nodes} nodes`].join("  ·  ")),
-      ...(run.metadata.roles ? [el("p", { class: "node-roles" }, formatRoles(run).join("  ·  "))] : []),
+      ...(run.metadata.roles ? [el("p", { class: "node-roles" }, formatRoles(run).map((it) => it.replaceAll(" ", "\u00a0")).join("  ·  "))] : []),
       el("p", { class: "facts", title: result.protocol }, `${result.protocol_brief ?? result.protocol} over ${result.links}`)),
   ];
   parts.push(el("p", { class: `verdict ${result.verdict}` }, el("b", {}, VERDICTS[result.verdict] ?? result.verdict), summary(run)));

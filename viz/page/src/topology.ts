@@ -76,8 +76,9 @@ export function drawFrame(surface: Surface, timeline: Timeline, positions: Point
     ctx.fillStyle = summary?.phase ? palette.paper : palette.text;
     ctx.fillText(nodeName(node), x, y);
     const state = down.has(node) ? "down" : run.metadata.summaries && summary?.phase;
-    const lines = [[run.metadata.roles?.[node], state].filter(Boolean).join(", "), summary?.detail ?? ""].filter(Boolean);
-    const items = (summary?.items ?? []).slice(width < 600 ? -3 : 0);
+    const lines = [run.metadata.roles?.[node] ?? "", state || "", summary?.detail ?? ""].filter(Boolean);
+    const all = summary?.items ?? [];
+    const items = width < 600 && all.length > 4 ? ["…", ...all.slice(-3)] : all;
     const top = y < height / 2 - 1 ? y - radius + 3 - 14 * lines.length - (items.length > 0 ? 20 : 0) : y + radius + 12;
     drawItems(surface, items, [x, top + 14 * lines.length + 3]);
     lines.forEach((line, index) => drawLabel(surface, line, [x, top + 14 * index], palette.text));

@@ -11,6 +11,9 @@ const COLLAPSE_THRESHOLD = 60;
 /** Runs with at most this many events start with taller rows. */
 const SHORT_RUN_EVENTS = 16;
 
+/** Maximum width at which the panes are stacked and descriptions wrap, in pixels. */
+export const PHONE_WIDTH_MAX = 900;
+
 /** Row height at each zoom level, in pixels. */
 export const ZOOM = [2, 4, 8, 16, 24, 36];
 
@@ -40,7 +43,7 @@ export function initialView(run: Run, runIndex: number): View {
   const preferred = [...(highlights ? highlightedNodes(run, highlights) : []), ...(assertion?.violation?.nodes ?? [])];
   return {
     run: runIndex, selected: NONE, highlight: "direct", assertion: assertionIndex, only: highlights !== null && run.count > COLLAPSE_THRESHOLD, axis: "order", text: "",
-    hidden: LOCAL_KINDS, nodes: initialNodes(run, preferred), zoom: ZOOM.indexOf(run.count <= SHORT_RUN_EVENTS ? 36 : 24),
+    hidden: LOCAL_KINDS, nodes: initialNodes(run, preferred), zoom: ZOOM.indexOf(run.count <= SHORT_RUN_EVENTS || innerWidth <= PHONE_WIDTH_MAX ? 36 : 24),
   };
 }
 

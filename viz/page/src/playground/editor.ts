@@ -1,7 +1,7 @@
 // The text editor. Its undo history covers every change of the document, including opening another scenario.
 
 import { type CompletionContext, autocompletion } from "@codemirror/autocomplete";
-import { defaultKeymap, history, historyKeymap, invertedEffects, isolateHistory, undo } from "@codemirror/commands";
+import { defaultKeymap, history, historyKeymap, invertedEffects, isolateHistory, undo, undoDepth } from "@codemirror/commands";
 import { StreamLanguage, bracketMatching, syntaxHighlighting } from "@codemirror/language";
 import { setDiagnostics } from "@codemirror/lint";
 import { StateEffect, StateField, Transaction } from "@codemirror/state";
@@ -49,6 +49,7 @@ export class Editor {
       invertedEffects.of((it) => (it.effects.some((effect) => effect.is(setOrigin)) ? [setOrigin.of(it.startState.field(origin))] : [])),
       EditorView.contentAttributes.of({ "aria-label": "Scenario text" }),
       EditorView.updateListener.of(({ docChanged, startState, state }) => {
+        byId<HTMLButtonElement>("undo").disabled = undoDepth(state) === 0;
         const isReplaced = startState.field(origin) !== state.field(origin);
         if (docChanged || isReplaced) changed(!isReplaced);
       }),

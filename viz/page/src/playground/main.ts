@@ -38,7 +38,7 @@ const sleep = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
 const host: PageHost = {
   pick: (picked) => analysis.controls && !("stale" in dataset) && showActions(picked, analysis.controls, apply),
   opened: (tab) => {
-    byId("hint").style.opacity = tab === "diagram" || tab === "animation" ? "1" : "0";
+    byId("hint").hidden = tab !== "diagram" && tab !== "animation";
     settle().then(plotIfShown);
   },
   load: (time) => refresh(true, Math.round(time)),

@@ -25,8 +25,8 @@ export function showSettings({ variants, controls }: Analysis, variant: string |
       add(name, source?.replace(/^"|"$/g, "") ?? "", (value) => set(["params", name], /^(-?[\d.]+|true|false|".*")$/.test(value) ? value : JSON.stringify(value)));
     }
   } else {
-        labels.push(...document.querySelectorAll(":is(#selection, #settings) label:not(:has([name=Variant]))"));
-}
+    labels.push(...document.querySelectorAll(":is(#selection, #settings) label:not(:has([name=Variant]))"));
+  }
   byId("selection").replaceChildren(...labels.filter((it) => it.querySelector("select")));
   byId("settings").replaceChildren(...labels.filter((it) => !it.querySelector("select")));
   if (focused) document.querySelector<HTMLElement>(`[name="${CSS.escape(focused)}"]`)?.focus();
