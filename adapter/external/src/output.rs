@@ -55,6 +55,11 @@ impl Output {
         std::mem::replace(partial, rest)
     }
 
+    /// Returns the incomplete last line of a stream.
+    pub fn partial_line(&self, stream: usize) -> &[u8] {
+        &self.partial_lines[stream]
+    }
+
     /// Keeps a logged line for reports, and returns a copy.
     pub fn remember(&mut self, line: &str) -> String {
         if self.recent_log.len() == REPORTED_LINES {

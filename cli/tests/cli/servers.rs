@@ -95,12 +95,15 @@ fn an_explanation_names_the_damaged_file_that_was_read() {
     }
     let project = store("lazy", r#"Crash(node: "db", at: "1.1s", for: "0.5s")"#);
     let writes = "import os\nif not os.path.exists('log'):\n    files = [open(name, 'w') for name in ['log', *map(str, range(30))]]\n    os.sync()\n    for file in files[1:]: print('x' * 50_000, file=file, flush=True)\n";
-    let program = repository_file("cli/tests/inputs/servers/store.py")
-        .replace("os.pread(log, 9999, 0)", "open('log', 'rb').read()");
+    let program = repository_file("cli/tests/inputs/servers/store.py").replace(
+        "os.pread(log, 9999, 0)",
+        "(os.write(2, b'noise\\n') and open('log', 'rb').read())",
+    );
     project.write("node.py", &format!("{writes}{program}"));
     let report =
         project.expect("run s.ron --seeds 10", 1, &["reads a damaged file: /data/log lost"]);
     assert_eq!(report.matches("power loss: ").count(), 3, "{report}");
+    assert!(!report.contains("noise"), "{report}");
 }
 
 #[test]
@@ -208,7 +211,7 @@ fn a_power_loss_leaves_a_state_between_the_last_sync_and_the_crash() {
         let project = self_driven(
             "files.py",
             &server,
-            "true",
+            "sleep 2.5",
             "",
             r#"faults: [Crash(node: 0, at: "1s", for: "1ms")]"#,
         );
@@ -255,9 +258,11 @@ fn assertions_of_the_antithesis_format_become_verdicts_and_marks() {
         let line = format!(
             r#"{{"antithesis_assert": {{"assert_type": "{kind}", "hit": {hit}, "must_hit": {must_hit}, "condition": {condition}, "message": "x y"}}}}"#
         );
+        // A violation needs no final newline.
+        let print = if code == 1 { "printf" } else { "echo" };
         let server = format!(
             "command: {:?}",
-            format!("echo '{line}' > $ANTITHESIS_SDK_LOCAL_OUTPUT; sleep 99")
+            format!("{print} '{line}' > $ANTITHESIS_SDK_LOCAL_OUTPUT; sleep 99")
         );
         let project = self_driven(
             "race.py",
@@ -271,6 +276,7 @@ fn assertions_of_the_antithesis_format_become_verdicts_and_marks() {
     for (client, code, text) in [
         ("echo broken; exit 7", 1, "stderr: broken"),
         ("sleep 99", 3, "client did not finish"),
+        ("(sleep 1; kill $$) & sleep 2", 1, "143"),
         ("no-such-command", 3, "not found"),
         (
             r#"printf 'working.. {"antithesis_assert": {"assert_type": "always", "hit": true, "must_hit": true, "condition": false, "message": "m"}}'"#,
@@ -294,8 +300,13 @@ fn a_search_aims_at_syncs_and_at_marks() {
         let server = format!(
             r#"command: "test ! -e busy || exit 1; sleep 0.5; touch busy; sync; {window}; rm busy; sync; sleep 99""#
         );
-        let project =
-            self_driven("race.py", &server, "true", r#"marks: {"leader": "became leader"}"#, "");
+        let project = self_driven(
+            "race.py",
+            &server,
+            "sleep 2.5",
+            r#"marks: {"leader": "became leader"}"#,
+            "",
+        );
         project.expect("check s.ron --chaos restarts --fail-fast --seeds 60 -j 1", 1, &[trigger]);
     }
 }
@@ -313,8 +324,8 @@ fn a_server_that_does_not_recover_violates_liveness() {
             1,
             "operations at client failed from",
         ),
-        ("sleep(0.5)", r#"Kill(node: 0, at: "0.5s", for: "0.1s")"#, 0, "(client: "),
-        ("sleep(0)", r#"Kill(node: 0, at: "0.5s", for: "3s")"#, 0, "(client: "),
+        ("sleep(0.5)", r#"Kill(node: 0, at: "0.5s", for: "0.1s")"#, 0, "client: "),
+        ("sleep(0)", r#"Kill(node: 0, at: "0.5s", for: "3s")"#, 0, "client: "),
         ("sleep(0)", r#"Crash(node: 0, at: "0.5s")"#, 3, "the last operation at client failed"),
         ("sleep(0)", r#"Kill(node: 0, at: "0.5s")"#, 1, "cause: on db, kill"),
     ] {
@@ -365,7 +376,7 @@ fn a_fault_corrupts_a_file_from_the_setup_and_the_report_has_the_fatal_line() {
         (r#"CorruptFile(node: 0, at: "1s", path: "../etc/passwd")"#, 3, &["`CorruptFile`"]),
     ] {
         let faults = format!(r#"faults: [Crash(node: 0, at: "2s", for: "0.1s"), {fault}]"#);
-        self_driven("race.py", server, "true", "", &faults).expect(
+        self_driven("race.py", server, "sleep 2.5", "", &faults).expect(
             "run s.ron --check-determinism",
             code,
             texts,
@@ -388,7 +399,7 @@ fn a_power_loss_changes_no_file_of_the_host() {
     let project = self_driven(
         "race.py",
         &format!("command: {command:?}"),
-        "true",
+        "sleep 2.5",
         "",
         r#"faults: [Crash(node: 0, at: "1s", for: "2s")]"#,
     );
@@ -500,4 +511,60 @@ fn only_a_busy_program_exceeds_the_busy_timeout() {
     );
     Command::new("sh").args(["-c", &script]).status().unwrap();
     assert!(child.wait().unwrap().success());
+}
+
+#[test]
+fn reads_and_writes_do_not_hide_an_outage_of_each_other() {
+    if !has_namespaces() {
+        return;
+    }
+    let project = Project::with_script("");
+    for (broken, noun) in [("add", "write"), ("read", "read")] {
+        // The first four requests succeed.
+        project.write(
+            "client.sh",
+            &format!(
+                r#"while read line; do
+            id=$((id + 1))
+            case $((id > 4))$line in
+                1*{broken}*) body='"error", "code": 11';;
+                *add*) body='"add_ok"';;
+                *) body='"read_ok", "value": []';;
+            esac
+            echo '{{"type": '"$body"', "in_reply_to": '$id'}}'
+        done"#
+            ),
+        );
+        let last = if broken == "add" { "Read" } else { "Broadcast(99)" };
+        for (assertion, code, text) in [
+            ("eventually availability within 1s", 1, format!("{noun}s at client failed")),
+            ("eventually availability within 9s", 3, format!("the last {noun} at client failed")),
+            ("always valid_responses", 3, format!("the last {noun} at client did not succeed")),
+        ] {
+            project.write("s.ron", &format!(
+                r#"(name: "s", nodes: 2, protocol: Servers(workload: GSet, servers: {{"db": ({IDLE})}}, client: "sh /scenario/client.sh"),
+                workload: [(at: 1s, every: 500ms, count: 8, node: 1, do: Broadcast), (at: 1.2s, every: 500ms, count: 8, node: 1, do: Read),
+                (at: 5s, node: 1, do: {last})], expect: "{assertion}", stop: (at: 6s, when: Never))"#));
+            project.expect("run s.ron", code, &[&text]);
+        }
+    }
+}
+
+#[test]
+fn a_run_passes_only_if_a_client_finishes_after_the_last_fault_has_begun() {
+    if !has_namespaces() {
+        return;
+    }
+    for (fault, code, text) in [
+        ("Crash(1, at: 500ms)", 3, "client did not finish"),
+        ("Crash(1, at: 500ms, for: 9s)", 3, "client did not finish"),
+        ("Crash(0, at: 2s, for: 1ms)", 3, "before a fault"),
+        ("Kill(0, at: 2s, for: 1ms)", 3, "before a fault"),
+        ("Crash(0, at: 500ms, for: 1ms)", 0, "no client failed"),
+    ] {
+        let project = self_driven("race.py", IDLE, "sleep 1", "", &format!("faults: {fault}"));
+        project.expect("run s.ron", code, &[text]);
+    }
+    let env = r#"env: {"ANTITHESIS_SDK_LOCAL_OUTPUT": "/tmp/o"}"#;
+    self_driven("race.py", IDLE, "true", env, "").expect("run s.ron", 2, &["is reserved"]);
 }

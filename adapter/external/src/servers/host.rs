@@ -206,7 +206,7 @@ impl Host {
                         fault.path, self.name
                     )),
                 };
-            fx.env().log.push(format!("corruption: {line}"));
+            fx.env().log.insert(0, format!("corruption: {line}"));
             self.marks.push("damaged_file_read");
             last_corruption.replace(Some(line));
             self.last_damage = None;
@@ -254,10 +254,10 @@ impl Host {
 
     fn spawn(&self, machine: &Machine, script: &str, node: NodeId, seed: u64) -> Process {
         let mut command = Command::new(SHELL);
-        // The outer shell is process 1, which reaps orphans and ignores most signals.
+        // The outer shell is process 1, which reaps orphans and ignores most signals. In a subshell, `$$` would refer to it.
         let redirection = if self.group.is_some() || self.session.is_none() { ">&2" } else { "" };
         command
-            .args(["-c", &format!(r#"(eval "$1") {redirection}; exit $?"#), "sh", script])
+            .args(["-c", &format!(r#"{SHELL} -c "$1" sh {redirection}; exit $?"#), "sh", script])
             .env_clear()
             .env("PATH", std::env::var_os("PATH").unwrap_or_default())
             .envs([
@@ -414,7 +414,7 @@ impl Host {
     }
 
     fn on_damaged_file(&mut self, loss: &Loss, fx: Fx<'_>) {
-        fx.env().log.push(format!("reads a damaged file: {loss}"));
+        fx.env().log.insert(0, format!("reads a damaged file: {loss}"));
         self.marks.push("damaged_file_read");
         self.last_damage = Some(loss.to_string());
     }
@@ -450,7 +450,14 @@ impl Host {
     fn take_lines(&mut self, stream: usize, step: &mut Step) -> Vec<String> {
         let bytes =
             std::mem::take(if stream == STDERR { &mut step.stderr } else { &mut step.assertions });
-        let bytes = self.output.take_lines(stream, bytes, !matches!(step.end, StepEnd::Idle(_)));
+        let may_end_record = bytes.trim_ascii_end().ends_with(b"}");
+        let mut bytes =
+            self.output.take_lines(stream, bytes, !matches!(step.end, StepEnd::Idle(_)));
+        // A complete assertion counts immediately, because its newline may never follow.
+        let parse = |line| antithesis::parse(&String::from_utf8_lossy(line));
+        if may_end_record && matches!(parse(self.output.partial_line(stream)), Ok(Some(_))) {
+            bytes.extend(self.output.take_lines(stream, Vec::new(), true));
+        }
         String::from_utf8_lossy(&bytes).lines().map(str::to_owned).collect()
     }
 

@@ -98,6 +98,12 @@ impl ServersSettings {
                 );
             }
         }
+        for (name, _) in &self.env.0 {
+            if ["ANTITHESIS_SDK_LOCAL_OUTPUT", "ANTITHESIS_OUTPUT_DIR"].contains(&name.as_str()) {
+                let label = "remove it, because assertions in another file would not be checked";
+                reader.error(ErrorKind::Conflict, name.span, "this variable is reserved", label);
+            }
+        }
         let (title, label) = match self.server_count() {
             0 => (
                 "there are no servers".to_owned(),

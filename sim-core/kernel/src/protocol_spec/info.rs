@@ -51,7 +51,8 @@ pub struct ProtocolInfo {
     pub limit_marks: &'static [&'static str],
     /// The mark that a black box emits when it starts a sync. A search aims faults at it.
     pub sync_mark: Option<&'static str>,
-    /// The mark of a step of a black box whose log describes a damaged file. An explanation shows that log.
+    /// The mark that a black box emits for each damaged file that it reads. The log of that step starts with one line for
+    /// each of these files, and an explanation shows those lines.
     pub damage_mark: Option<&'static str>,
     /// Pairs of a warning mark and the setting that controls it. If the mark occurs in a minimized scenario, the scenario
     /// shows the setting even if it has its default value.

@@ -11,6 +11,7 @@ use kernel::property::{
 };
 use kernel::summary::{node_list, pluralize};
 use kernel::text::intern;
+use kernel::time::{SimTime, format_instant};
 
 use super::availability::{describe_clients, find_unrecovered};
 use super::history::History;
@@ -29,6 +30,7 @@ pub fn property(self_driven: Range<u32>) -> PropertySpec<MaelstromPort> {
             history: History::new(overlay.nodes()),
             pending: BTreeSet::new(),
             held: BTreeSet::new(),
+            last_exit: None,
         }
     })
 }
@@ -39,6 +41,8 @@ struct Checker {
     unfinished: BTreeSet<NodeId>,
     pending: BTreeSet<String>,
     held: BTreeSet<String>,
+    /// The last time at which a self-driving client finished.
+    last_exit: Option<SimTime>,
 }
 
 impl Property<MaelstromPort> for Checker {
@@ -55,6 +59,7 @@ impl Property<MaelstromPort> for Checker {
         match assertion.status {
             AssertionStatus::Pending => self.pending.insert(name.clone()),
             AssertionStatus::Held if assertion.kind == AssertionKind::Exit => {
+                self.last_exit = Some(moment.at);
                 self.unfinished.remove(&node)
             }
             AssertionStatus::Held => self.held.insert(name.clone()),
@@ -80,14 +85,26 @@ impl Property<MaelstromPort> for Checker {
                 unmet[..count.min(LISTED_MAX)].join(", ")
             ),
         };
-        let unfinished =
-            Vec::from_iter(self.unfinished.intersection(&self.history.live_nodes).copied());
-        if let Some(node) = find_unrecovered(&self.history, end) {
+        // A crashed client need not finish, as long as another one does.
+        let is_awaited =
+            |it: &NodeId| self.last_exit.is_none() || self.history.live_nodes.contains(it);
+        let unfinished = Vec::from_iter(self.unfinished.iter().copied().filter(is_awaited));
+        if let Some((node, noun)) = find_unrecovered(&self.history, end) {
             let counts =
                 describe_clients(&self.history).map(|it| format!(" ({it})")).unwrap_or_default();
             return CheckResult::Pending(format!(
-                "the last operation at {} did not succeed{counts}; `eventually availability within ..` decides this if later operations follow",
+                "the last {noun} at {} did not succeed{counts}; `eventually availability within ..` decides this if later {noun}s follow",
                 node.named()
+            ));
+        }
+        let stable_since = |at| end.disruptions.stable_since(at);
+        if let Some(exit) = self.last_exit
+            && unfinished.is_empty()
+            && stable_since(exit) < stable_since(end.at)
+        {
+            return CheckResult::Pending(format!(
+                "the last client finished at {}, before a fault, so nothing shows that the system recovered{unmet}",
+                format_instant(exit)
             ));
         }
         match self.held.len() as u64 {

@@ -26,6 +26,28 @@ fn by_client(history: &History) -> BTreeMap<NodeId, Vec<&Call>> {
     clients
 }
 
+/// Returns each client's operations, and then its writes and its reads alone, because a system can serve only one of the two.
+fn by_client_and_class(history: &History) -> Vec<(NodeId, &'static str, Vec<&Call>)> {
+    let (clients, mut classes) = (by_client(history), Vec::new());
+    for (noun, is_write) in [("operation", None), ("write", Some(true)), ("read", Some(false))] {
+        for (node, calls) in &clients {
+            let is_member = |call: &&Call| is_write.is_none_or(|it| it == call.is_write());
+            classes.push((*node, noun, calls.iter().copied().filter(is_member).collect()));
+        }
+    }
+    classes
+}
+
+/// Finds a client whose last two writes, or last two reads, have failed after all faults. One can fail because of a stale connection.
+fn find_partial_outage(history: &History, end: &RunEnd) -> Option<(NodeId, &'static str)> {
+    let stable = end.disruptions.stable_since(end.at);
+    let has_failed = |call: &&Call| !is_served(call) && call.invoked.at >= stable;
+    by_client_and_class(history).into_iter().find_map(|(node, noun, calls)| {
+        let is_down = calls.last_chunk::<2>()?.iter().all(has_failed);
+        (is_down && history.live_nodes.contains(&node)).then_some((node, noun))
+    })
+}
+
 fn is_undisturbed(call: &Call, end: &RunEnd) -> bool {
     let (start, finish) = (call.invoked.at, call.end().at);
     end.disruptions.longest_wait(start, finish) == finish.since(start)
@@ -74,8 +96,8 @@ pub fn require_service(history: &History, end: &RunEnd, result: CheckResult) -> 
 }
 
 /// Finds a client that ends the run without service, although no fault is in effect. Unlike [`find_outage`], this needs no deadline, and
-/// therefore proves no violation.
-pub fn find_unrecovered(history: &History, end: &RunEnd) -> Option<NodeId> {
+/// therefore proves no violation. Also returns the noun for the failed operations.
+pub fn find_unrecovered(history: &History, end: &RunEnd) -> Option<(NodeId, &'static str)> {
     let (clients, stable) = (by_client(history), end.disruptions.stable_since(end.at));
     let is_unrecovered = |node: &NodeId| {
         let last = clients.get(node).and_then(|calls| calls.last());
@@ -88,7 +110,8 @@ pub fn find_unrecovered(history: &History, end: &RunEnd) -> Option<NodeId> {
         }
     };
     let are_all_up = history.live_nodes.len() == history.nodes as usize;
-    history.live_nodes.iter().copied().filter(|_| are_all_up).find(is_unrecovered)
+    let total = history.live_nodes.iter().copied().find(is_unrecovered).map(|it| (it, "operation"));
+    total.or_else(|| find_partial_outage(history, end)).filter(|_| are_all_up)
 }
 
 /// Finds a client whose operations keep failing for longer than the deadline.
@@ -99,7 +122,7 @@ pub fn find_outage(history: &History, end: &RunEnd) -> Result<(), Violation> {
     if history.live_nodes.len() < history.nodes as usize {
         return Ok(());
     }
-    for (node, calls) in by_client(history) {
+    for (node, noun, calls) in by_client_and_class(history) {
         for failures in calls.split(|it| is_served(it)) {
             let Some(first) = failures.iter().min_by_key(|it| it.invoked.event) else { continue };
             let mut late = failures.iter().filter(|it| {
@@ -112,10 +135,8 @@ pub fn find_outage(history: &History, end: &RunEnd) -> Result<(), Violation> {
                     format_instant(first.invoked.at),
                     format_instant(last.end().at),
                 );
-                let message = format!(
-                    "all {count} operations at {} failed from {from} to {to}",
-                    node.named()
-                );
+                let message =
+                    format!("all {count} {noun}s at {} failed from {from} to {to}", node.named());
                 let is_late = calls.last().is_some_and(|it| it.end().event > last.end().event);
                 return Err(Violation {
                     is_late,
@@ -151,16 +172,15 @@ pub fn availability(history: &History, end: &RunEnd) -> Result<CheckResult, Viol
     }
     let is_recovered =
         |calls: &[&Call]| calls.last().is_some_and(|it| is_served(it) && it.end().at >= stable);
-    Ok(
-        match clients
-            .iter()
-            .find(|(node, calls)| history.live_nodes.contains(node) && !is_recovered(calls))
-        {
-            Some((node, _)) => CheckResult::Pending(format!(
-                "the last operation at {} failed, or preceded the end of a fault",
-                node.named()
-            )),
-            None => CheckResult::held(clients.len() as u64, "client"),
-        },
-    )
+    let total = clients
+        .iter()
+        .find(|(node, calls)| history.live_nodes.contains(node) && !is_recovered(calls))
+        .map(|(node, _)| (*node, "operation"));
+    Ok(match total.or_else(|| find_partial_outage(history, end)) {
+        Some((node, noun)) => CheckResult::Pending(format!(
+            "the last {noun} at {} failed, or preceded the end of a fault",
+            node.named()
+        )),
+        None => CheckResult::held(clients.len() as u64, "client"),
+    })
 }

@@ -50,6 +50,16 @@ impl Call {
             )
     }
 
+    /// Returns whether the operation needs a system that accepts writes.
+    pub fn is_write(&self) -> bool {
+        use Operation::{Add, Broadcast, Cas, CommitOffsets, Put, Send, Txn};
+        match &self.operation {
+            Txn(steps) => steps.iter().any(|it| it.write.is_some()),
+            Cas(..) => !self.is_mismatch(),
+            other => matches!(other, Add(_) | Broadcast(_) | CommitOffsets | Put(..) | Send(..)),
+        }
+    }
+
     /// Returns the completion, or the invocation if the operation is pending.
     pub fn end(&self) -> Moment {
         self.completion.as_ref().map_or(self.invoked, |(moment, _)| *moment)

@@ -255,9 +255,7 @@ fn valid_responses(history: &History, end: &RunEnd) -> Result<CheckResult, Viola
             CheckResult::held(counts.values().map(|count| count.0).sum(), "successful response"),
             availability::describe_clients(history),
         ) {
-            (CheckResult::Held(text), Some(clients)) => {
-                CheckResult::Held(format!("{text} ({clients})"))
-            }
+            (CheckResult::Held(_), Some(clients)) => CheckResult::Held(clients),
             (result, _) => result,
         },
     })

@@ -299,6 +299,7 @@ impl<'a> Steps<'a> {
         let shows_messages = Policy::of(self.scenario).shows_messages;
         let damage_mark = self.scenario.protocol.entry.info.damage_mark;
         let is_damage = |event: &&TraceEvent| matches!(event.kind, Kind::Mark(name) if Some(trace.string(name)) == damage_mark);
+        let mut damage_lines = step.events.iter().filter(|it| is_damage(it));
         let mut copies = self.protocol_sends(position);
         let mut effects: Vec<Effect<'a>> = Vec::new();
         let send = |effects: &mut Vec<Effect<'a>>, text, to, fate| {
@@ -322,7 +323,7 @@ impl<'a> Steps<'a> {
                 Kind::Log(_)
                     if shows_messages
                         || step.input.is_some_and(|it| it.kind.fields().fault.is_some())
-                        || step.events.iter().any(is_damage) =>
+                        || damage_lines.next().is_some() =>
                 {
                     "logs"
                 }
