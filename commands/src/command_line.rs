@@ -314,7 +314,7 @@ fn is_typo(error: &clap::Error) -> bool {
 /// Returns the path of the scenario's field or network setting with this name.
 fn scenario_field(name: &str, registry: &Registry) -> Option<String> {
     let fields = scenarios::format::describe(registry.entries());
-    let paths = [name.to_owned(), format!("network.{name}")];
+    let paths = [name.to_owned(), format!("{name}s"), format!("network.{name}")];
     paths.into_iter().find(|path| fields.iter().any(|it| it.path == format!("scenario.{path}")))
 }
 
@@ -368,7 +368,10 @@ See also:
     /// Run a language server for scenario files on standard input and output
     Lsp,
     /// List the available protocols, properties, faults, metrics and scenarios
-    #[command(arg_required_else_help = true)]
+    #[command(
+        arg_required_else_help = true,
+        after_help = "`stormglass explain PROTOCOL` lists the settings, operations and properties of one protocol."
+    )]
     List(ListArgs),
     /// Explain a run, an event or an error code, or search the reference
     #[command(arg_required_else_help = true)]

@@ -46,7 +46,7 @@ pub(crate) fn is_builtin(name: &str) -> bool {
 pub(crate) fn missing_value_reason(name: &str) -> &'static str {
     match name {
         MESSAGES_PER_REQUEST => {
-            "nothing to measure: there was no request, or the background traffic is unknown because the run is in real time or a fault depends on the workload"
+            "nothing to measure: there was no request, the run sent fewer messages than without its workload, or the background traffic is unknown because the run is in real time or a fault depends on the workload"
         }
         "steps" => "not measured in a run of this size",
         "rounds" => {
@@ -208,6 +208,8 @@ pub struct Metrics {
     pub steps: Option<u32>,
     /// The messages that the protocol sends without its workload. `None` if they are unknown, or need a second run that was not requested.
     pub background: Option<Background>,
+    /// Whether the memory limit ended the run, its continuation or a second run that a metric needs.
+    pub is_memory_limited: bool,
     /// Number of events, as numbered in the trace.
     pub events: u64,
     /// Virtual time at the end of the run, in nanoseconds.
@@ -250,6 +252,7 @@ impl Metrics {
                 (StopReason::Quiescent, Counters { timers: 0, .. }) => Some(Background::default()),
                 _ => None,
             },
+            is_memory_limited: outcome.stop_reason == StopReason::Memory,
             events: outcome.events,
             virtual_time_ns: outcome.end_time.as_nanos(),
             in_flight: outcome.in_flight,
@@ -268,6 +271,7 @@ impl Metrics {
             counters: snapshot.counters,
             background: None,
             steps: None,
+            is_memory_limited: false,
             events: snapshot.events,
             virtual_time_ns: snapshot.at.as_nanos(),
             in_flight: snapshot.in_flight,

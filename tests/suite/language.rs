@@ -131,7 +131,13 @@ fn outputs_are_matched_by_their_fields() {
     let register = r#"nodes: 3, protocol: QuorumRegister, workload: [(at: 1ms, node: 0, do: Write("5")), (at: 1s, node: 1, do: Read)]"#;
     let padded = r#"nodes: 3, protocol: EagerMulticast, network: (latency: 500ms), faults: Pause(1, at: 0s, for: 1s),
         workload: (at: 1ms, node: 0, size: 100B, do: Multicast("a"))"#;
+    let bank = r#"nodes: 2, protocol: RetryRpc, workload: (at: 1ms, node: 1, do: Call(Deposit("ann", 40)))"#;
+    let detector = "nodes: 3, protocol: PerfectDetector, stop: (at: 2s)";
     for (fields, expect, holds) in [
+        (bank, "node 1 outputs (balance: 40)", true),
+        (bank, "no node outputs Deposit('ann', 40)", false),
+        (bank, "no node outputs Deposit('bob', 40)", true),
+        (detector, "no node outputs Suspect", true),
         (multicast, "node 3 outputs 'a'", true),
         (multicast, "node 2 outputs 'a'", false),
         (multicast, "node 3 outputs 'c'", false),
@@ -169,20 +175,80 @@ fn outputs_are_matched_by_their_fields() {
     }
 }
 
+/// The receiver is down, so only the sender's echo of its request contains the payload.
+#[test]
+fn no_spelling_of_a_payload_matches_the_echo_of_a_request() {
+    for payload in ["a", "A", "7"] {
+        let fields = format!(
+            r#"nodes: 2, protocol: ClockedMulticast, links: Assumed(Reliable), faults: Crash(1, at: 0s),
+            workload: (at: 1ms, node: 0, do: Send(1, "{payload}"))"#
+        );
+        for value in [payload.to_owned(), format!("'{payload}'")] {
+            let verdict =
+                |kind| run(&fields, &format!("some node outputs {kind}(payload: {value})")).verdict;
+            assert_ne!(verdict(""), Verdict::Pass, "{value}");
+            assert_eq!(verdict("Sent"), Verdict::Pass, "{value}");
+        }
+    }
+}
+
+/// Returns the verdict of a multicast to node 2. `fault` lacks its timing fields and its closing parenthesis.
+fn verdict_with(fault: &str, timings: &[&str], latency: &str, stop: u32) -> Verdict {
+    let faults = Vec::from_iter(timings.iter().map(|it| format!("{fault}, {it})"))).join(", ");
+    let fields = format!(
+        r#"nodes: 3, protocol: EagerMulticast, network: (latency: {latency}), workload: (at: 1ms, node: 0, do: Multicast("a")),
+        faults: [{faults}], stop: (at: {stop}s)"#
+    );
+    run(&fields, "eventually agreement within 1s").verdict
+}
+
+const REPEATABLE_FAULTS: [&str; 4] =
+    ["Pause(2", "Isolate(2", "Partition([[0, 1], [2]]", "Degrade(loss: 1.0"];
+
 #[test]
 fn a_repeated_fault_has_the_verdict_of_its_activations() {
-    for stop in [13, 19, 20, 30] {
-        let verdict = |faults: &str| {
-            let fields = format!(
-                r#"nodes: 3, protocol: EagerMulticast, workload: (at: 1ms, node: 0, do: Multicast("a")), faults: [{faults}], stop: (at: {stop}s)"#
+    for fault in REPEATABLE_FAULTS {
+        for (latency, stop) in [("1ms", 13), ("1ms", 20), ("4s", 19), ("4s", 30)] {
+            assert_eq!(
+                verdict_with(fault, &["at: 0s, for: 2s, every: 10s, count: 2"], latency, stop),
+                verdict_with(fault, &["at: 0s, for: 2s", "at: 10s, for: 2s"], latency, stop),
+                "{fault}, {latency}, {stop}"
             );
-            run(&fields, "eventually agreement within 1s").verdict
-        };
-        assert_eq!(
-            verdict("Pause(2, at: 0s, for: 2s, every: 10s, count: 2)"),
-            verdict("Pause(2, at: 0s, for: 2s), Pause(2, at: 10s, for: 2s)"),
-            "{stop}"
+        }
+    }
+}
+
+#[test]
+fn a_limit_that_the_run_never_reaches_changes_no_verdict() {
+    for fault in REPEATABLE_FAULTS {
+        for limit in ["count: 4", "count: 100", "until: 31s", "until: 1h, count: 9"] {
+            let verdict = |limit| {
+                verdict_with(fault, &[&format!("at: 0s, for: 2s, every: 10s, {limit}")], "1ms", 25)
+            };
+            assert_eq!(verdict(limit), verdict(""), "{fault}, {limit}");
+        }
+    }
+}
+
+#[test]
+fn a_run_that_reaches_the_memory_limit_reports_no_steps() {
+    for memory in ["512KiB", "1MiB", "2MB", "8MiB"] {
+        let fields = format!(
+            r#"nodes: 16, network: (latency: Uniform(1us, 5us)), links: Assumed(Authenticated), protocol: Bracha,
+            workload: (every: 20us, count: 40, size: 1KiB, node: 0, do: Multicast("a")), stop: (memory: {memory})"#
         );
+        assert_ne!(run(&fields, "steps <= 2").verdict, Verdict::Pass, "{memory}");
+    }
+}
+
+#[test]
+fn a_root_of_a_perfect_power_is_exact() {
+    for base in 2..20_u64 {
+        let (square, cube) = (base.pow(2), base.pow(3));
+        let errors =
+            format!("abs(floor({cube}^(1/3)) - {base}) + abs(ceil({square}^1.5) - {cube})");
+        let run = run("nodes: 1, protocol: PushGossip", &format!("messages == {errors}"));
+        assert_eq!(run.verdict, Verdict::Pass, "{base}");
     }
 }
 
@@ -231,4 +297,12 @@ fn the_cost_of_a_request_excludes_background_traffic() {
         run(&raft("Crash(0, when: AfterWrites(4))"), "background_sends >= 0").metrics.background,
         None
     );
+}
+
+#[test]
+fn no_fix_changes_a_percentile() {
+    let text =
+        r#"(name: "a", nodes: 3, protocol: Raft, network: (latency: LogNormal(1ms, p95: 9ms)))"#;
+    let helps = Vec::from_iter(read_text(text).diagnostics.into_iter().filter_map(|it| it.help));
+    assert_eq!(helps, [("did you mean `p99`?".to_owned(), Vec::new())]);
 }

@@ -240,14 +240,38 @@ fn units_do_not_depend_on_names() {
 fn jobs_share_the_memory_limit_without_changing_a_row() {
     let scenario = r#"(name: "a", nodes: 4, protocol: EagerMulticast, links: Assumed(Reliable), network: (latency: Uniform(1ms, 5ms)),
         workload: (at: 1ms, node: 0, do: Multicast("x")), stop: (memory: 1MiB), sweep: (vary: {"nodes": [4, 32, 64, 96, 256]}, seeds: 3))"#;
-    let [one, many] = ["1", "8"].map(|jobs| {
-        let dir = temp_dir();
-        fs::write(dir.path().join("a.ron"), scenario).unwrap();
-        run_combined(dir.path(), &["sweep", "a.ron", "-j", jobs]);
-        read(latest(&dir.path().join("runs")).join("runs.csv"))
-    });
-    assert_eq!(one, many);
-    assert_eq!(one.matches("Memory").count(), 3);
+    // Here, only the second execution that counts the steps exceeds a share.
+    let steps = r#"(name: "a", nodes: 16, network: (latency: Uniform(1us, 5us)), links: Assumed(Authenticated), protocol: Bracha,
+        workload: (every: 20us, count: 40, size: 1KiB, node: 0, do: Multicast("a")), stop: (memory: 4MiB),
+        expect: "steps <= 2", sweep: (seeds: 4))"#;
+    for (scenario, cut_short) in [(scenario, 3), (steps, 0)] {
+        let one = sweep_rows(scenario, "1");
+        assert_eq!(one, sweep_rows(scenario, "8"));
+        assert_eq!(one.matches("Memory").count(), cut_short);
+    }
+}
+
+fn sweep_rows(scenario: &str, jobs: &str) -> String {
+    let dir = temp_dir();
+    fs::write(dir.path().join("a.ron"), scenario).expect("writing the file should succeed");
+    run_combined(dir.path(), &["sweep", "a.ron", "-j", jobs]);
+    read(latest(&dir.path().join("runs")).join("runs.csv"))
+}
+
+/// Without these rows, the mean would be too high.
+#[test]
+fn a_sweep_keeps_runs_that_send_less_than_their_background_traffic() {
+    let scenario = r#"(name: "a", nodes: 7, network: (latency: Uniform(1ms, 5ms), loss: 20%), protocol: Raft,
+        workload: (at: 1s, node: 0, do: Append("a")), stop: (at: 10s, when: Never), sweep: (seeds: 8))"#;
+    let rows = sweep_rows(scenario, "1");
+    let mut lowest = 0;
+    for row in csv::Reader::from_reader(rows.as_bytes()).deserialize() {
+        let row: std::collections::BTreeMap<String, String> = row.unwrap();
+        let number = |name: &str| row[name].parse::<i64>().unwrap();
+        assert_eq!(number("messages_per_request"), number("sends") - number("background_sends"));
+        lowest = lowest.min(number("messages_per_request"));
+    }
+    assert!(lowest < 0);
 }
 
 #[test]

@@ -248,7 +248,10 @@ impl Reference {
                 }
             }
             let description = self.option_description("scenario.faults", name);
-            text.push_str(&format!("{name}: {description}\n"));
+            let fields =
+                self.docs.iter().filter_map(|it| it.path.strip_prefix(&path)?.strip_prefix('.'));
+            let fields = Vec::from_iter(fields.filter(|it| !it.contains('.'))).join(", ");
+            text.push_str(&format!("{name}({fields})\n  {description}\n"));
             text.push_str(&format_entries(&specific_entries));
             let example = self.example("scenario.faults", name).unwrap_or_default();
             text.push_str(&format!("  example   {example}\n\n"));

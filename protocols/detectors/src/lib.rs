@@ -21,7 +21,7 @@ pub use heartbeat::{
 };
 pub use increasing_timeout::{EventuallyPerfectDetector, EventuallyPerfectDetectorSettings};
 pub use phi_accrual::{
-    InterArrivalModel, MAX_PHI, MAX_WINDOW_SIZE, PhiAccrual, PhiAccrualDetectorSettings,
-    Settings as AccrualSettings,
+    InterArrivalModel, MAX_PHI, MAX_WINDOW_SIZE, PhiAccrual, PhiAccrualDetector,
+    PhiAccrualDetectorSettings, Settings as AccrualSettings,
 };
 pub use port::{Accurate, Detector, DetectorEvent, EventuallyAccurate};

@@ -152,7 +152,10 @@ impl TimeoutPolicy for PhiAccrual {
     }
 }
 
-/// The settings of `PhiAccrualDetector`.
+/// A heartbeat detector whose timeout follows the φ accrual policy.
+pub type PhiAccrualDetector = HeartbeatDetector<PhiAccrual>;
+
+/// The settings of [`PhiAccrualDetector`].
 #[derive(Clone, Copy, Debug, macros::Settings)]
 #[marks(SUSPICION_REVOKED)]
 pub struct PhiAccrualDetectorSettings {

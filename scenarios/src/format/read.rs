@@ -313,7 +313,9 @@ fn suggest_set_flag(
     if !value.starts_with('=') || !(is_param || is_field) {
         return diagnostic;
     }
-    let path = find_field_path(text.get(..end).unwrap_or_default().trim());
+    // In an expression, `n` is the number of nodes.
+    let name = text.get(..end).unwrap_or_default().trim();
+    let path = find_field_path(if name == "n" { "nodes" } else { name });
     if is_field && path.is_none() {
         return diagnostic;
     }

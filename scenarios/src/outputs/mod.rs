@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use kernel::canonical::digest;
 use kernel::id::NodeId;
+use kernel::message_kinds::message_kinds;
 use kernel::port_spec::PortSpec;
 use kernel::property::{CheckResult, Moment, Observation, Property, RunEnd, Violation};
 use kernel::summary::{node_list, pluralize};
@@ -15,7 +16,7 @@ use kernel::time::{SimDuration, SimTime, format_instant};
 use serde_json::{Value, json};
 
 pub(crate) use pattern::Pattern;
-use pattern::{Precision, has_kind, write_value};
+use pattern::{Precision, has_name, has_variant, hide_strings, write_value};
 
 /// The number of a node's outputs that a violation lists.
 const LISTED_MAX: usize = 3;
@@ -103,7 +104,7 @@ impl<P: PortSpec> Property<P> for OutputChecker {
     }
 
     fn finish(&mut self, end: &RunEnd) -> CheckResult {
-        self.result(end)
+        self.result(end, message_kinds::<P::Indication>)
     }
 }
 
@@ -130,27 +131,28 @@ impl OutputChecker {
         fields: Option<Value>,
     ) -> Result<(), Violation> {
         self.has_opaque_output |= fields.is_none();
-        let (value, OutputExpectation { subject, pattern, times, .. }) =
+        let (mut value, OutputExpectation { subject, pattern, times, .. }) =
             (with_kind(kind, fields.unwrap_or_default()), &*self.expected);
+        let mut text = String::new();
+        write_value(&value, &mut text);
+        self.has_output_of_kind |= pattern.kind().is_none_or(|it| has_name(&value, it));
+        let is_kind = |it: &str| it == kind || value == it || has_variant(&value, it);
+        let is_echo = !result_kinds.is_empty()
+            && !result_kinds.iter().copied().chain(pattern.kind()).any(is_kind);
+        // An echo of a request contains its payload, although no node has delivered it.
+        if is_echo {
+            hide_strings(&mut value);
+        }
         self.has_comparable_output |= pattern.occurs_in(&value, Precision::Shape);
-        self.has_output_of_kind |= pattern.kind().is_none_or(|it| has_kind(&value, it));
         if matches!(subject, Subject::Listed(nodes) if nodes.binary_search(&node).is_err()) {
             return Ok(());
         }
         self.last = moment;
-        let (outputs, mut text) = (self.outputs.entry(node).or_default(), String::new());
-        write_value(&value, &mut text);
+        let outputs = self.outputs.entry(node).or_default();
         outputs.total += 1;
         outputs.latest.drain(..outputs.latest.len().saturating_sub(LISTED_MAX - 1));
         outputs.latest.push(text.clone());
-        let is_result =
-            result_kinds.is_empty() || result_kinds.iter().any(|it| has_kind(&value, it));
-        let is_named = pattern
-            .kind()
-            .is_some_and(|it| it.eq_ignore_ascii_case(kind) || value.get(it).is_some());
-        if !(is_result || is_named || !pattern.has_string())
-            || !pattern.occurs_in(&value, Precision::Value)
-        {
+        if !pattern.occurs_in(&value, Precision::Value) {
             return Ok(());
         }
         outputs.matches += 1;
@@ -174,9 +176,14 @@ impl OutputChecker {
         }
     }
 
-    fn result(&self, end: &RunEnd) -> CheckResult {
+    /// `kinds` returns the kinds of indication that the port declares.
+    fn result(&self, end: &RunEnd, kinds: fn() -> Option<Vec<&'static str>>) -> CheckResult {
         let OutputExpectation { subject, pattern, times, within } = &*self.expected;
-        let is_comparable = self.has_comparable_output || matches!(pattern, Pattern::Scalar(_));
+        let is_absent =
+            |kind| !self.has_output_of_kind && kinds().is_some_and(|it| it.contains(&kind));
+        let is_comparable = self.has_comparable_output
+            || matches!(pattern, Pattern::Scalar(_))
+            || pattern.kind().is_some_and(is_absent);
         let total: u64 = self.outputs.values().map(|it| it.total).sum();
         if self.has_opaque_output {
             return CheckResult::Pending("an output has a map whose keys are neither strings nor numbers, which no pattern can match".to_owned());

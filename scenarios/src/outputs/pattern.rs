@@ -6,6 +6,8 @@ use crate::syntax::message_text::sanitize;
 
 /// Maximum length of a string in a report, in bytes.
 const STRING_BYTES_MAX: usize = 60;
+/// The replacement for a string that patterns must not see.
+const HIDDEN: &str = "\0hidden";
 
 /// A pattern. Names are compared without case, so `balance: 40` and `Balance(40)` match the same values.
 #[derive(Clone, Debug, PartialEq)]
@@ -47,6 +49,7 @@ impl Pattern {
         };
         let is_match = match (self, value) {
             (Pattern::Any, _) => true,
+            (_, Value::String(text)) if text == HIDDEN => false,
             // Payloads are strings, which may be padded to their size.
             (Pattern::Scalar(scalar), Value::String(text))
                 if scalar.is_string() || scalar.is_number() =>
@@ -71,7 +74,7 @@ impl Pattern {
                 match_arguments(arguments, value, precision)
             }
             (Pattern::Kind(name, arguments), Value::String(unit)) => {
-                arguments.is_empty() && unit.eq_ignore_ascii_case(name)
+                arguments.is_empty() && unpadded(unit) == name
             }
             (Pattern::Kind(name, arguments), _) => {
                 named(name).is_some_and(|it| match_arguments(arguments, it, precision))
@@ -97,22 +100,29 @@ impl Pattern {
             _ => None,
         }
     }
-
-    pub(super) fn has_string(&self) -> bool {
-        match self {
-            Pattern::Any => false,
-            Pattern::Scalar(scalar) => scalar.is_string(),
-            Pattern::Field(_, pattern) => pattern.has_string(),
-            Pattern::Kind(_, items) | Pattern::Sequence(items) => {
-                items.iter().any(Pattern::has_string)
-            }
-        }
-    }
 }
 
-/// Returns whether a value or one of its parts is of this kind.
-pub(super) fn has_kind(value: &Value, kind: &str) -> bool {
-    Pattern::Kind(kind.to_owned(), Vec::new()).occurs_in(value, Precision::Value)
+/// Returns whether a value or one of its parts has this name, as a variant, a field or a string.
+pub(super) fn has_name(value: &Value, name: &str) -> bool {
+    let keys = value.as_object().into_iter().flat_map(Map::keys).map(String::as_str);
+    keys.chain(value.as_str()).any(|it| it.eq_ignore_ascii_case(name))
+        || children(value).any(|it| has_name(it, name))
+}
+
+/// Returns whether a value or one of its parts is this variant. A nested string does not count, because it may be a payload.
+pub(super) fn has_variant(value: &Value, kind: &str) -> bool {
+    variant(value).is_some_and(|(name, _)| name.eq_ignore_ascii_case(kind))
+        || children(value).any(|it| has_variant(it, kind))
+}
+
+/// Replaces each string with a value that only `_` matches.
+pub(super) fn hide_strings(value: &mut Value) {
+    match value {
+        Value::String(_) => *value = HIDDEN.into(),
+        Value::Array(items) => items.iter_mut().for_each(hide_strings),
+        Value::Object(fields) => fields.values_mut().for_each(hide_strings),
+        _ => (),
+    }
 }
 
 /// A named argument and a single string match at any depth. Other arguments match a tuple, or the only field of the contents.

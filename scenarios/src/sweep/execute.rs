@@ -3,8 +3,6 @@
 use std::ops::ControlFlow;
 use std::sync::{Arc, Condvar, Mutex, PoisonError};
 
-use engine::sim::StopReason;
-
 use super::plan::{Plan, PlannedRun};
 use super::row::RunRow;
 use crate::format::{RegistryEntry, Sources};
@@ -106,7 +104,7 @@ impl Budget {
                 if is_whole { limit } else { limit / self.total * *shares };
             let run = replications.run();
             replications.scenario_mut().stop.memory = limit;
-            if is_whole || run.stop_reason != StopReason::Memory {
+            if is_whole || !run.metrics.is_memory_limited {
                 return run;
             }
             *replications = Replications::new(replications.scenario().clone());

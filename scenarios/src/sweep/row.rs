@@ -13,7 +13,9 @@ use super::columns::{Column, LINK_OVERHEAD, UNFINISHED, doubtful_columns, expres
 use super::packed_strings::PackedStrings;
 use super::plan::PlannedRun;
 use crate::format::{AssertionClass, MetricUnit, Scenario};
-use crate::metrics::{GAUGE_STATISTICS, MetricValue, Metrics, gauge_statistic, statistics};
+use crate::metrics::{
+    GAUGE_STATISTICS, MESSAGES_PER_REQUEST, MetricValue, Metrics, gauge_statistic, statistics,
+};
 use crate::run::{AssertionResult, AssertionStatus, Run, Verdict};
 use crate::storage::json;
 
@@ -144,7 +146,19 @@ impl RunRow {
         row.push_string(LINKS, &scenario.links.to_string());
         row.push_json(STOP_REASON, serde_json::json!(run.stop_reason).to_string());
         for (name, metric_value) in metric_values {
-            row.push_metric(name, metric_value);
+            // Random background traffic can make one run's cost negative. Omitting such runs would bias the mean.
+            if let (MESSAGES_PER_REQUEST, None) = (name, metric_value)
+                && let Some(background) = run.metrics.background
+                && let Some(cost) = difference_per_request(
+                    &run.metrics,
+                    run.metrics.counters.sends,
+                    background.sends,
+                )
+            {
+                row.push_json(name, format_number(cost));
+            } else {
+                row.push_metric(name, metric_value);
+            }
         }
         let overhead = link_overhead(&run.metrics);
         row.push_json(LINK_OVERHEAD, overhead.map_or("null".to_owned(), format_number));
@@ -351,13 +365,19 @@ impl RunRow {
 }
 
 /// Returns the value of [`LINK_OVERHEAD`], or `None` if there was no request.
-fn link_overhead(Metrics { counters, background, .. }: &Metrics) -> Option<f64> {
-    let background = (*background)?;
-    let (messages, sends) =
-        (counters.messages + background.sends, counters.sends + background.messages);
-    let per_request = |count| MetricValue::ratio(count, counters.requests).map(MetricValue::to_f64);
-    let magnitude = per_request(messages.abs_diff(sends))?;
-    Some(if messages < sends { -magnitude } else { magnitude })
+fn link_overhead(metrics: &Metrics) -> Option<f64> {
+    let (counters, background) = (&metrics.counters, metrics.background?);
+    difference_per_request(
+        metrics,
+        counters.messages + background.sends,
+        counters.sends + background.messages,
+    )
+}
+
+fn difference_per_request(metrics: &Metrics, count: u64, baseline: u64) -> Option<f64> {
+    let magnitude =
+        MetricValue::ratio(count.abs_diff(baseline), metrics.counters.requests)?.to_f64();
+    Some(if count < baseline { -magnitude } else { magnitude })
 }
 
 /// Returns whether `text` has a character that JSON escapes. The loop has no early exit, so that it is vectorized.

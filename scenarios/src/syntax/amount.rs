@@ -123,7 +123,11 @@ fn power(base: f64, exponent: f64) -> f64 {
             if exponent < 0.0 { 1.0 / product } else { product }
         }
         None if exponent == 0.5 => base.sqrt(),
-        None => detmath::exp(exponent * detmath::ln(base)),
+        None => {
+            // Otherwise, `floor(1000^(1/3))` would be 9.
+            let power = detmath::exp(exponent * detmath::ln(base));
+            if (power - power.round()).abs() < 1e-13 * power { power.round() } else { power }
+        }
     }
 }
 

@@ -127,7 +127,7 @@ codes! {
         "params: { \"f\": 1, \"k\": \"2 * f\" },",
     S113:
         "size or rate without a unit",
-        "Sizes have one of the units B, KiB, MiB, GiB, TiB. Rates have one \
+        "Sizes have one of the units B, kB, MB, GB, KiB, MiB, GiB, TiB. Rates have one \
             of the units bit/s, kbit/s, Mbit/s, Gbit/s, B/s, kB/s, MB/s, GB/s, KiB/s, MiB/s, GiB/s.",
         "stop: (memory: 2),",
         "stop: (memory: \"2GiB\"),",

@@ -102,7 +102,10 @@ impl Diagnostic {
         }
         match closest_match(name, names) {
             Some(suggestion) => {
-                let edits = vec![(self.span.range(), suggestion.to_owned())];
+                // Replacing `p95` with `p99` would change the meaning.
+                let digits = |name: &str| name.replace(|it: char| !it.is_ascii_digit(), "");
+                let edit = (self.span.range(), suggestion.to_owned());
+                let edits = Vec::from_iter((digits(name) == digits(suggestion)).then_some(edit));
                 self.help(format!("did you mean `{suggestion}`?"), edits)
             }
             None => self,

@@ -12,7 +12,6 @@ pub(super) fn is_quantity(word: &str) -> bool {
     digits.starts_with(|it: char| it.is_ascii_digit())
         && !digits.starts_with("0x")
         && digits.ends_with(|it: char| it.is_ascii_alphabetic() || it == '%')
-        && digits.is_ascii()
 }
 
 /// An open bracket.

@@ -101,7 +101,7 @@ pub(crate) fn join_names_or_none<S: AsRef<str>>(names: impl IntoIterator<Item = 
     }
 }
 
-const JOINED_NAMES_MAX: usize = 24;
+const JOINED_NAMES_MAX: usize = 56;
 
 /// Truncates and sanitizes user input for use in a one-line message.
 pub(crate) fn sanitize_input(text: &str) -> String {

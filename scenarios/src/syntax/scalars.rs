@@ -188,7 +188,7 @@ pub fn size() -> Leaf<u64> {
         };
         let title = format!("`{}` must be a size with a unit", at.name);
         let diagnostic = Diagnostic::error(Code::S113, raw.span, title).label(label);
-        let help = "for example, \"512MiB\" (units: B, KiB, MiB, GiB, TiB)";
+        let help = "for example, \"512MiB\" (units: B, kB, MB, GB, KiB, MiB, GiB, TiB)";
         at.parent.cx.report(diagnostic.help(help, Vec::new()));
         None
     })

@@ -102,13 +102,19 @@ pub(crate) const TIME_UNITS: [&str; 6] = ["ns", "us", "ms", "s", "min", "h"];
 pub(crate) const BYTE_UNITS: [(&str, u32); 5] =
     [("TiB", 40), ("GiB", 30), ("MiB", 20), ("KiB", 10), ("B", 0)];
 
+/// The decimal size units, as in rates, each with its size in bytes.
+const DECIMAL_BYTE_UNITS: [(&str, u64); 3] =
+    [("GB", 1_000_000_000), ("MB", 1_000_000), ("kB", 1_000)];
+
 /// Parses a size into bytes. Returns `None` unless the input is an integer with a unit.
 #[must_use]
 pub fn read_bytes(text: &str) -> Option<u64> {
     let text = text.trim();
     let end = text.find(|c: char| !c.is_ascii_digit())?;
-    let (_, shift) = BYTE_UNITS.into_iter().find(|(unit, _)| *unit == text[end..].trim_start())?;
-    text[..end].parse::<u64>().ok()?.checked_mul(1 << shift)
+    let mut units =
+        BYTE_UNITS.map(|(unit, shift)| (unit, 1 << shift)).into_iter().chain(DECIMAL_BYTE_UNITS);
+    let (_, bytes) = units.find(|(unit, _)| *unit == text[end..].trim_start())?;
+    text[..end].parse::<u64>().ok()?.checked_mul(bytes)
 }
 
 /// Formats a size with the largest unit that divides it: `2GiB`.

@@ -34,27 +34,30 @@ pub(super) fn conditions(series: &Named<Vec<Case<'_>>>, metric: &str) -> Vec<Str
         &is_positive,
     );
     let cases: Vec<&Case<'_>> = series.iter().flat_map(|(_, cases)| cases).collect();
-    let has_background =
-        cases.iter().any(|it| it.numbers(BACKGROUND_SENDS).iter().any(|sends| *sends > 0.0));
-    if counts_messages && !(metric == "messages_per_request" && has_background) {
-        note_runs(
-            "that reached the time limit (their counts depend on that limit)",
-            "stop_reason",
-            &|cell| cell.parse() == Ok(StopReason::Time),
-        );
-    }
     note_runs("without a value, which are omitted", metric, &str::is_empty);
+    let has_background =
+        |case: &Case<'_>| case.numbers(BACKGROUND_SENDS).iter().any(|sends| *sends > 0.0);
+    let is_per_request = metric == "messages_per_request";
+    let timed_out = describe_each(series, |cases| {
+        count(cases, "stop_reason", &|cell| cell.parse() == Ok(StopReason::Time))
+            .filter(|_| counts_messages && !(is_per_request && cases.iter().any(has_background)))
+    });
+    notes.extend(timed_out.map(|text| {
+        format!("Runs that reached the time limit (their counts depend on that limit): {text}.")
+    }));
     let inclusion = if ["messages", "bytes"].contains(&metric) { "Includes" } else { "Excludes" };
     notes.extend(
-        link_overhead(&cases)
+        link_overhead(&cases, is_per_request)
             .filter(|_| counts_messages)
             .map(|text| format!("{inclusion} link overhead ({text}).")),
     );
     match metric {
-        "messages_per_request" if has_background => {
-            notes.push("Excludes background traffic, such as heartbeats.".to_owned())
-        }
-        "messages_per_request" => (),
+        "messages_per_request" => notes.extend(
+            describe_each(series, |cases| {
+                cases.iter().any(has_background).then(|| "background traffic".to_owned())
+            })
+            .map(|text| format!("Excludes {text}, such as heartbeats.")),
+        ),
         BACKGROUND_SENDS => notes.push(
             "Heartbeats and other messages that the protocol also sends without requests."
                 .to_owned(),
@@ -69,11 +72,14 @@ pub(super) fn conditions(series: &Named<Vec<Case<'_>>>, metric: &str) -> Vec<Str
 }
 
 /// Describes the messages that the links add, as a percentage of those of the protocol.
-fn link_overhead(cases: &[&Case<'_>]) -> Option<String> {
+fn link_overhead(cases: &[&Case<'_>], is_per_request: bool) -> Option<String> {
     let percent = |case: &&Case<'_>| {
-        let [messages, sends] =
-            ["messages", "sends"].map(|it| case.numbers(it).iter().sum::<f64>());
-        (sends > 0.0).then(|| 100.0 * (messages - sends) / sends)
+        let sum = |column| case.numbers(column).iter().sum::<f64>();
+        let (added, sends) = match is_per_request {
+            true => (sum("link_overhead"), sum("messages_per_request")),
+            false => (sum("messages") - sum("sends"), sum("sends")),
+        };
+        (sends > 0.0).then(|| 100.0 * added / sends)
     };
     let mut links: Named<()> = Vec::new();
     for case in cases {

@@ -14,7 +14,7 @@ use crate::syntax::lexer::is_identifier;
 
 /// Maximum nesting depth of a pattern.
 const DEPTH_MAX: usize = 32;
-const EXAMPLES: &str = "examples: `node 3 outputs 'a'`, `every node outputs Decide('x') within 1s`, `node 0 outputs (balance: 40) 2 times`, `no node outputs 'b'`";
+pub(super) const EXAMPLES: &str = "examples: `node 3 outputs 'a'`, `every node outputs Decide('x') within 1s`, `node 0 outputs (origin: 0, payload: 'a') 2 times`, `no node outputs 'b'`";
 
 /// Returns whether an assertion starts with nodes.
 pub(super) fn has_subject(content: &str) -> bool {
@@ -108,8 +108,16 @@ impl<'a> OutputParser<'a> {
             self.offset = end;
         }
         match self.rest().split_whitespace().next() {
-            None | Some("where") => Some(AssertionKind::Outputs(Arc::new(OutputExpectation { subject, pattern, times, within }))),
-            Some(_) => self.report(&(self.offset..self.assertion.content.len()), "unexpected text; several fields need parentheses, as in `(origin: 0, payload: 'a')`"),
+            None | Some("where") => Some(AssertionKind::Outputs(Arc::new(OutputExpectation {
+                subject,
+                pattern,
+                times,
+                within,
+            }))),
+            Some(_) => self.report(
+                &(self.offset..self.assertion.content.len()),
+                "only `N times`, `within T` and `where EXPR` can follow a pattern",
+            ),
         }
     }
 

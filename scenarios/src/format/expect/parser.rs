@@ -7,7 +7,7 @@ use kernel::id::NodeId;
 use kernel::property::PropertyKind;
 use kernel::time::SimDuration;
 
-use super::outputs::{OutputParser, has_subject};
+use super::outputs::{EXAMPLES, OutputParser, has_subject};
 use super::vocabulary::AssertionVocabulary;
 use super::{Assertion, AssertionKind};
 use crate::engine_builder::NodeScope;
@@ -19,6 +19,7 @@ use crate::syntax::diagnostic::{Code, Diagnostic};
 use crate::syntax::expr::{ExprError, Value};
 use crate::syntax::lexer::mask_label;
 use crate::syntax::lexer::{Token, tokenize};
+use crate::syntax::message_text::join_names_or_none;
 use crate::syntax::range::parse_ranges;
 use crate::syntax::raw::RawRon;
 use crate::syntax::source_span::SourceSpan;
@@ -79,7 +80,12 @@ pub(in crate::format) fn parse_assertion(
                         raw.content_subspan(content, range.start, range.end),
                         "invalid assertion",
                     );
-                    cx.report(diagnostic.label("to match an output, write `node 3 outputs 'a'` or `node 1 outputs (timestamp: [1, 4, 1])`").note(SYNTAX_NOTE));
+                    cx.report(
+                        diagnostic
+                            .label("to match an output, write `SUBJECT outputs PATTERN`")
+                            .note(EXAMPLES)
+                            .note(SYNTAX_NOTE),
+                    );
                 }
                 error => cx.report_expr_error(raw, content, 0, error),
             }
@@ -403,7 +409,14 @@ impl<'a> AssertionParser<'a> {
             } else {
                 "not a property"
             };
-            self.cx.report(self.vocabulary.unknown_name_error(span, name, description, &names));
+            let is_liveness = |name: &&&str| {
+                self.vocabulary.property(name).is_some_and(|it| it.kind == PropertyKind::Liveness)
+            };
+            let liveness = join_names_or_none(names.iter().filter(is_liveness));
+            let error = self.vocabulary.unknown_name_error(span, name, description, &names);
+            self.cx.report(
+                error.note(format!("these take `eventually`, and the others `always`: {liveness}")),
+            );
             return None;
         };
         if property.kind == expected {

@@ -412,7 +412,7 @@ fn rejects_invalid_faults() {
         ("SlowDisk(node: 0, latency: Empirical([]))", "error[S105]: invalid delay distribution"),
         (
             "FullDisk(node: 0, capacity: 4096)",
-            "error[S113]: `capacity` must be a size with a unit (for example, \"512MiB\" (units: B, KiB, MiB, GiB, TiB))",
+            "error[S113]: `capacity` must be a size with a unit (for example, \"512MiB\" (units: B, kB, MB, GB, KiB, MiB, GiB, TiB))",
         ),
         (
             "Partition(groups: [0, 1], at: \"1s\", for: \"1s\", every: \"1s\")",

@@ -122,9 +122,10 @@ impl Execution {
         let mut metrics =
             Metrics::from_outcome(&outcome, scenario.nodes, steps, scenario.port_metrics());
         // A simulation shows whether there is background traffic, but not how much of it a real run has.
-        let simulated =
-            || background_traffic(scenario, &Variation::default()).filter(|it| it.sends == 0);
-        metrics.background = metrics.background.or_else(simulated);
+        metrics.background = metrics.background.or_else(|| {
+            background_traffic(scenario, &Variation::default(), &mut metrics)
+                .filter(|it| it.sends == 0)
+        });
         let time_series = MetricSampler::default().finish(
             scenario,
             metrics,
@@ -389,6 +390,7 @@ struct Simulation {
     sampler: MetricSampler,
     tables: Tables,
     is_reusable: bool,
+    is_out_of_memory: bool,
     panicked: Option<ProtocolPanic>,
 }
 
@@ -432,6 +434,7 @@ fn simulate<'s>(
         sampler,
         tables: result.unwrap_or_else(|tables| tables),
         is_reusable,
+        is_out_of_memory: engine.is_out_of_memory(),
         panicked,
     }
 }
@@ -441,8 +444,10 @@ impl Simulation {
         let Simulation { outcome, sampler, tables, panicked, .. } = self;
         let mut metrics =
             Metrics::from_outcome(&outcome, scenario.nodes, None, scenario.port_metrics());
-        metrics.steps = communication_steps(scenario, variation, &outcome, &metrics);
-        metrics.background = metrics.background.or_else(|| background_traffic(scenario, variation));
+        metrics.is_memory_limited |= self.is_out_of_memory;
+        metrics.steps = communication_steps(scenario, variation, &outcome, &mut metrics);
+        metrics.background =
+            metrics.background.or_else(|| background_traffic(scenario, variation, &mut metrics));
         let time_series = sampler.finish(scenario, metrics, tables);
         Execution { outcome, time_series, panicked, message_faults: Vec::new() }
     }
@@ -451,17 +456,21 @@ impl Simulation {
 /// Returns the messages that are sent without its workload, if a selected check needs it.
 ///
 /// A second execution finds heartbeats in any protocol, even if they have the same kind as other messages, as in Raft.
-fn background_traffic(scenario: &Scenario, variation: &Variation) -> Option<Background> {
+fn background_traffic(
+    scenario: &Scenario,
+    variation: &Variation,
+    metrics: &mut Metrics,
+) -> Option<Background> {
     let is_needed = |name| scenario.uses_metric(name) && variation.checks.includes(name);
     if ![MESSAGES_PER_REQUEST, BACKGROUND_SENDS].into_iter().any(is_needed) {
         return None;
     }
     let idle = Variation { omits_workload: true, ..variation.unchecked() };
-    let idle = execute(scenario, &idle, Probes::default()).outcome;
+    let idle = execute_again(scenario, &idle, metrics)?;
     // A fault that an event triggers starts at another time without the workload.
     let has_other_faults = idle.counters.sends > 0
         && scenario.faults.iter().any(|it| matches!(it.trigger, Some(TriggerSpec::When(_))));
-    (!idle.stop_reason.is_cut_short() && !has_other_faults).then(|| Background::of(&idle.counters))
+    (!has_other_faults).then(|| Background::of(&idle.counters))
 }
 
 /// Returns the number of communication steps: the time of the last delivery if every message takes one time unit.
@@ -472,7 +481,7 @@ fn communication_steps(
     scenario: &Scenario,
     variation: &Variation,
     outcome: &SimOutcome,
-    metrics: &Metrics,
+    metrics: &mut Metrics,
 ) -> Option<u32> {
     if variation.network == NetworkVariation::UnitLatency || plan::has_uniform_latency(scenario) {
         return Some(outcome.counters.depth);
@@ -486,6 +495,16 @@ fn communication_steps(
         return None;
     }
     let unit = Variation { network: NetworkVariation::UnitLatency, ..variation.unchecked() };
-    let unit = execute(scenario, &unit, Probes::default()).outcome;
-    (unit.stop_reason != StopReason::Panicked).then_some(unit.counters.depth)
+    Some(execute_again(scenario, &unit, metrics)?.counters.depth)
+}
+
+/// Executes a variation that a metric needs. Returns `None` if a limit or a panic cuts it short.
+fn execute_again(
+    scenario: &Scenario,
+    variation: &Variation,
+    metrics: &mut Metrics,
+) -> Option<SimOutcome> {
+    let outcome = execute(scenario, variation, Probes::default()).outcome;
+    metrics.is_memory_limited |= outcome.stop_reason == StopReason::Memory;
+    (!outcome.stop_reason.is_cut_short()).then_some(outcome)
 }

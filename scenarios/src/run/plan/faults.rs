@@ -263,10 +263,17 @@ impl<'a> FaultPlanner<'a> {
             let up = SimDuration::from_nanos(every.as_nanos() - down.as_nanos());
             let length = count.map(|it| every.saturating_mul(it - 1).saturating_add(down));
             flap = Some((down, up));
-            duration = match (self.trigger(None), until, length) {
-                (sim::Trigger::At(at), Some(until), Some(length)) => {
-                    FaultDuration::Until(until.min(at.saturating_add(length)))
-                }
+            let (start, is_timed) = match self.trigger(None) {
+                sim::Trigger::At(at) => (at, true),
+                _ => (SimDuration::ZERO, false),
+            };
+            let end = until.into_iter().chain(length.map(|it| start.saturating_add(it))).min();
+            duration = match (end, until, length) {
+                // As in `add`, a series that outlasts the run extends no deadline.
+                (Some(end), ..) if end > self.scenario.stop.at => FaultDuration::Recurring(
+                    SimDuration::from_nanos(end.as_nanos().saturating_sub(start.as_nanos())),
+                ),
+                (Some(end), Some(_), _) if is_timed => FaultDuration::Until(end),
                 (_, Some(until), _) => FaultDuration::Until(until),
                 (_, None, length) => length.map_or(FaultDuration::Forever, FaultDuration::For),
             };

@@ -5,7 +5,7 @@ use kernel::summary::pluralize;
 use super::{FieldContext, Fields};
 use crate::syntax::diagnostic::{Code, Diagnostic};
 use crate::syntax::message_text::{
-    join_names, join_names_or_none, join_relevant_names, sanitize_input,
+    join_names, join_names_or_none, join_relevant_names, sanitize_input, synonym,
 };
 use crate::syntax::raw::RawRon;
 use crate::syntax::source_span::SourceSpan;
@@ -56,9 +56,12 @@ impl<'r> Fields<'r> {
     fn report_unknown_field(&self, struct_name: &str, key: &str, span: SourceSpan) {
         let title = format!("{struct_name} has no field `{}`", sanitize_input(key));
         let diagnostic = Diagnostic::error(Code::S101, span, title).label("unknown field");
-        // A field that is already present is no fix.
+        // Renaming to a field that is already present is no fix, but a hint about that field still applies.
+        let has_hint = synonym(key, &self.declared_fields).is_some_and(|it| it.1.is_some());
         let absent = self.declared_fields.iter().copied().filter(|it| {
-            self.entry(it).is_none() || self.overrides.iter().any(|set| set.starts_with(key))
+            has_hint
+                || self.entry(it).is_none()
+                || self.overrides.iter().any(|set| set.starts_with(key))
         });
         let diagnostic = diagnostic.suggest(key, absent);
         let fields = join_names_or_none(&self.declared_fields);

@@ -76,6 +76,12 @@ impl AnyEngine<'_> {
         self.run_state = RunState::Running;
     }
 
+    /// Returns whether the run, or its continuation, has stopped at the memory limit.
+    #[must_use]
+    pub const fn is_out_of_memory(&self) -> bool {
+        matches!(self.run_state, RunState::Stopped(StopReason::Memory, _))
+    }
+
     /// Returns the metrics of a resumed run.
     #[must_use]
     pub fn measurements(&self) -> Vec<Measurement> {

@@ -4,7 +4,7 @@ use kernel::id::NodeId;
 use kernel::time::SimTime;
 
 use super::fault::{Action, DiskFault, Fault, FaultDuration, Trigger, late_joiners};
-use super::{DormantFault, Phase};
+use super::{ActivePartition, DormantFault, Phase};
 use crate::sim::cluster::ErasedObservation;
 use crate::sim::engine::AnyEngine;
 use crate::sim::event_log::EventKind;
@@ -259,15 +259,13 @@ impl AnyEngine<'_> {
                 self.record_fault_effect(number, self.event_log.last_event());
             }
             Action::Partition { flap, .. } => {
-                self.faults.partitions.push((index, true));
+                let until = self.faults.dormant_faults.get(&number).map(|it| it.until);
+                self.faults.partitions.push(ActivePartition { index, is_blocking: true, until });
                 let event = self.event(EventKind::Fault, NodeId::ALL, u64::from(number));
                 let node = marked_node.unwrap_or(NodeId::ALL);
                 self.trace_event(event, cause, node, |_| TraceEventKind::Fault(number));
-                if let Some((is_blocking, _)) = flap {
-                    self.schedule_fault_phase(
-                        Phase::Flap(index),
-                        self.scheduler.now().after(is_blocking),
-                    );
+                if let Some((length, _)) = flap {
+                    self.schedule_flap(index, length, until);
                 }
             }
         }
@@ -289,8 +287,9 @@ impl AnyEngine<'_> {
                 self.resume(node);
             }
             Action::Partition { .. } => {
-                let is_blocking = self.faults.partitions.contains(&(index, true));
-                self.faults.partitions.retain(|(partition_index, _)| *partition_index != index);
+                let is_blocking =
+                    self.faults.partitions.iter().any(|it| it.index == index && it.is_blocking);
+                self.faults.partitions.retain(|it| it.index != index);
                 // A flapping partition may currently be healed.
                 if is_blocking {
                     self.register_fault_event(EventKind::FaultEnd, NodeId::ALL, number, 0);

@@ -54,14 +54,23 @@ struct DormantFault {
     can_wake_system: bool,
 }
 
+/// A partition that has begun and has not ended.
+#[derive(Clone, Copy, Debug)]
+struct ActivePartition {
+    index: u32,
+    /// `false` while a flapping partition is healed.
+    is_blocking: bool,
+    /// The end of the partition, if it suspends deadlines while it blocks messages.
+    until: Option<SimTime>,
+}
+
 /// The faults of a run and their runtime state.
 #[derive(Clone, Debug)]
 pub(crate) struct Faults {
     definitions: Vec<Fault>,
     /// Pending triggers of the faults that start on an event rather than at a fixed time.
     triggers: Triggers,
-    /// Indexes of the active partitions, each with whether it is currently blocking messages.
-    partitions: Vec<(u32, bool)>,
+    partitions: Vec<ActivePartition>,
     /// Number of scheduled flaps. They do not prevent quiescence.
     scheduled_flaps: usize,
     /// Number of phases that are scheduled after the time limit, and the flaps among them.
@@ -261,8 +270,8 @@ impl Faults {
 
     /// Returns the fault number of a partition that blocks messages from `from` to `to`, if any.
     pub(crate) fn partition_between(&self, from: NodeId, to: NodeId) -> Option<u32> {
-        let blocking = self.partitions.iter().filter(|(_, blocking)| *blocking);
-        let mut faults = blocking.map(|(index, _)| &self.definitions[*index as usize]);
+        let blocking = self.partitions.iter().filter(|it| it.is_blocking);
+        let mut faults = blocking.map(|it| &self.definitions[it.index as usize]);
         let blocks = |partition: &NetworkPartition| partition.blocks(from, to);
         faults
             .find(|fault| matches!(&fault.action, Action::Partition { partition, .. } if blocks(partition)))

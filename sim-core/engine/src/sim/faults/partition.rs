@@ -1,9 +1,10 @@
 //! Flapping partitions.
 
 use kernel::id::NodeId;
+use kernel::time::{SimDuration, SimTime};
 
-use super::Phase;
 use super::fault::{Action, Fault};
+use super::{ActivePartition, DormantFault, Phase};
 use crate::sim::engine::AnyEngine;
 use crate::sim::event_log::EventKind;
 
@@ -17,19 +18,29 @@ impl AnyEngine<'_> {
             }
             _ => return,
         };
-        let Some(partition) =
-            self.faults.partitions.iter_mut().find(|(partition, _)| *partition == index)
-        else {
+        let Some(partition) = self.faults.partitions.iter_mut().find(|it| it.index == index) else {
             return; // The partition has healed permanently.
         };
-        partition.1 = !partition.1;
-        let is_blocking = partition.1;
+        partition.is_blocking = !partition.is_blocking;
+        let ActivePartition { is_blocking, until, .. } = *partition;
         let (next, kind) =
             if is_blocking { (flap.0, EventKind::Fault) } else { (flap.1, EventKind::FaultEnd) };
         self.register_fault_event(kind, NodeId::ALL, number, 0);
         if !is_blocking {
             self.release_held();
         }
-        self.schedule_fault_phase(Phase::Flap(index), self.scheduler.now().after(next));
+        self.schedule_flap(index, next, until.filter(|_| is_blocking));
+    }
+
+    /// Schedules the next flap. With `until`, the partition can suspend deadlines up to that flap, but not beyond `until`.
+    pub(super) fn schedule_flap(&mut self, index: u32, after: SimDuration, until: Option<SimTime>) {
+        let at = self.scheduler.now().after(after);
+        if let Some(until) = until {
+            let dormant = DormantFault { until: until.min(at), can_wake_system: true };
+            self.faults
+                .dormant_faults
+                .insert(self.faults.definitions[index as usize].number, dormant);
+        }
+        self.schedule_fault_phase(Phase::Flap(index), at);
     }
 }
