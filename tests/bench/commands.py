@@ -26,6 +26,10 @@ COMMANDS = {
     "raft, per message": (["run", HERE / "raft.ron"], 36_640),
     "rpc, per message": (["run", HERE / "rpc.ron"], 20_000),
     "checkout, per message": (["run", "checkout", "--trace", "off"], 35_682),
+    "default links, per message": (["run", "eager", "-p", "n=200", "--set", "links=Reliable", "--set", "expect=[]", "--trace", "off"], 79_600),
+    "view, per event": (["view", "raft"], 3_249),
+    "shrinking, per failure": (["check", "crash-the-sender", "--chaos", "--fail-fast", "-j", "1"], 1),
+    "Python search, per run": (["check", HERE / "python/eager.ron", "--seeds", "500", "-j", "1"], 500),
 }
 
 
@@ -45,12 +49,12 @@ def main():
         sys.exit(__doc__)
     stormglass, file = Path(sys.argv[1]).resolve(), HERE / "commands.json"
     startup = count_instructions(stormglass, ["--version"])
-    counts = {name: (count_instructions(stormglass, arguments) - startup) // units for name, (arguments, units) in COMMANDS.items()}
+    counts = {name: (count_instructions(stormglass, arguments, (1,) if "--fail-fast" in arguments else (0,)) - startup) // units for name, (arguments, units) in COMMANDS.items()}
     if sys.argv[2:]:
         file.write_text(json.dumps(counts, indent=2) + "\n")
     baselines = json.loads(file.read_text())
     for name, count in counts.items():
-        print(f"{name:24} {count:8,} instructions, {count / baselines[name] - 1:+.1%}")
+        print(f"{name:28} {count:8,} instructions, {count / baselines[name] - 1:+.1%}")
     if slower := [name for name, count in counts.items() if count > MAX_FACTOR * baselines[name]]:
         sys.exit(f"error: more than {MAX_FACTOR} times the baseline: {'; '.join(slower)}")
 

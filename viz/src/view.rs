@@ -87,8 +87,8 @@ pub static PLAYGROUND: &str = include_str!("../assets/playground.html");
 const TEMPLATE: &str = include_str!("../assets/run.html");
 /// The placeholder for the run data.
 const RUNS_PLACEHOLDER: &str = "<!--runs-->";
-/// The compression level, from 0 to 10. Higher levels gain little.
-const COMPRESSION_LEVEL: u8 = 6;
+/// The compression level, from 0 to 10. Higher levels save little space, and dominate the time of `view`.
+const COMPRESSION_LEVEL: u8 = 2;
 const COLUMNS: usize = 11;
 /// Returns the trace viewer's HTML for these runs. The first run is shown initially.
 #[must_use]

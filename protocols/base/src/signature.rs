@@ -20,8 +20,7 @@ use ed25519_dalek::{Signer as _, SigningKey, VerifyingKey};
 use hmac::{Hmac, Mac};
 use kernel::id::NodeId;
 use kernel::wire::encode;
-use macros::payload;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use sha2::Sha256;
 
 /// A signature scheme.
@@ -34,12 +33,21 @@ pub enum SignatureScheme {
 }
 
 /// A signature in its wire format.
-#[payload]
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Signature {
     /// An HMAC under the signer's key, truncated to 128 bits.
     Symbolic([u8; 16]),
     /// The `R` and `S` components of an Ed25519 signature (RFC 8032).
     Ed25519([u8; 32], [u8; 32]),
+}
+
+/// Prints only the first bytes, because a state can hold hundreds of signatures.
+impl fmt::Debug for Signature {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (Signature::Symbolic([a, b, c, d, ..]) | Signature::Ed25519([a, b, c, d, ..], _)) =
+            *self;
+        write!(f, "{:08x}…", u32::from_be_bytes([a, b, c, d]))
+    }
 }
 
 /// The keys that the processes of a cluster use to sign and verify statements.

@@ -27,7 +27,13 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
             None if *member == me => log.last().index,
             None => 0,
         };
-        let match_indexes: Vec<u64> = log.members().iter().map(match_indexes).collect();
+        let match_indexes = log.members().iter().map(match_indexes);
+        // Most responses commit nothing, and need no sorted list.
+        let ahead = match_indexes.clone().filter(|index| *index > self.commit_index).count();
+        if 2 * ahead <= match_indexes.len() && !self.settings.has_bug(Bug::CommitsMostCommonIndex) {
+            return;
+        }
+        let match_indexes: Vec<u64> = match_indexes.collect();
         let index = match self.settings.has_bug(Bug::CommitsMostCommonIndex) {
             true => most_common_index(&match_indexes),
             false => majority_index(match_indexes),

@@ -241,10 +241,10 @@ pub(super) fn fault_reports(scenario: &Scenario, counts: &[sim::FaultCount]) -> 
             ..fault
         })
     };
-    let mut all: Vec<Option<FaultReport>> =
-        all_faults(scenario).into_iter().zip(counts).map(with_count).collect();
+    let mut all =
+        Vec::from_iter(all_faults(scenario).into_iter().zip(counts).filter_map(with_count));
     all.rotate_left(scenario.faults.len());
-    all.into_iter().flatten().collect()
+    all
 }
 
 /// Returns the nodes that were faulty in a run: permanently crashed, Byzantine, or omitting messages.

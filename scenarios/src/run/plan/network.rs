@@ -298,12 +298,12 @@ fn channel_faults(
     };
     let with_probability =
         |description: &str, p: &dyn Display| format!("{description} with probability {p}");
-    let loss_description = match channel.loss {
+    let describe_loss = || match channel.loss {
         Loss::Bernoulli(p) => with_probability("loses a message", &p),
         bursts @ Loss::GilbertElliott { .. } => format!("loses messages in {bursts}"),
     };
     vec![
-        (!channel.loss.is_never()).then(|| fault("loss", loss_description)),
+        (!channel.loss.is_never()).then(|| fault("loss", describe_loss())),
         (!channel.duplicate.is_never()).then(|| {
             fault("duplicate", with_probability("duplicates a message", &channel.duplicate))
         }),
