@@ -82,12 +82,15 @@ pub fn format_table(description: &SweepDescription, rows: &[RunRow], out: Consol
         }
     }
 
-    add_column("passed", &|point| {
-        format!("{}/{}", point.verdict_counts().passed, point.rows.len())
-    });
-    let mut add_verdict = |name: &str, count: fn(VerdictCounts) -> usize| {
-        if points.iter().any(|point| count(point.verdict_counts()) > 0) {
-            add_column(name, &|point| count(point.verdict_counts()).to_string());
+    let verdicts = Vec::from_iter(points.iter().map(SweepPoint::verdict_counts));
+    header.push("passed".to_owned());
+    for ((line, counts), point) in lines.iter_mut().zip(&verdicts).zip(&points) {
+        line.push(format!("{}/{}", counts.passed, point.rows.len()));
+    }
+    let mut add_verdict = |name: &str, count: fn(&VerdictCounts) -> usize| {
+        if verdicts.iter().any(|it| count(it) > 0) {
+            header.push(name.to_owned());
+            lines.iter_mut().zip(&verdicts).for_each(|(line, it)| line.push(count(it).to_string()));
         }
     };
     add_verdict("failed", |counts| counts.failed);
@@ -98,7 +101,8 @@ pub fn format_table(description: &SweepDescription, rows: &[RunRow], out: Consol
     if let more @ 1.. = points.len().saturating_sub(MAX_POINTS) {
         text.push_str(&out.style(Style::Dim, format!("  … {more} more points in runs.csv\n")));
     }
-    let stopped_by = |reason| rows.iter().filter(|row| row.stop_reason() == Some(reason)).count();
+    let reasons = Vec::from_iter(rows.iter().filter_map(RunRow::stop_reason));
+    let stopped_by = |reason| reasons.iter().filter(|it| **it == reason).count();
     let (total, timed_out) = (rows.len(), stopped_by(StopReason::Time));
     let positive =
         |column| points.iter().flat_map(|it| it.numbers(column)).filter(|it| *it > 0.0).count();
