@@ -74,6 +74,7 @@ class Summary(NamedTuple):
 
     phase: str
     detail: str
+    items: Sequence[str] = ()
 
 
 @dataclass(frozen=True)
