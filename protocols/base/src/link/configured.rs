@@ -1,6 +1,7 @@
 //! Run-time selection of the point-to-point link. All variants carry type-erased messages, so they are compiled only
 //! once.
 
+use alloc::boxed::Box;
 use core::convert::identity;
 
 use derive_more::Display;
@@ -56,8 +57,8 @@ pub enum AnyFrame<M> {
     Sealed(Sealed<Frame<M>>),
     /// A batch of messages.
     Batch(Batch<M>),
-    /// A TCP segment.
-    Tcp(Segment<M>),
+    /// A TCP segment. It is boxed, because it would double the size of every other frame in flight.
+    Tcp(Box<Segment<M>>),
 }
 
 impl<M> AnyFrame<M> {
@@ -71,7 +72,7 @@ impl<M> AnyFrame<M> {
             AnyFrame::Batch(batch) => {
                 AnyFrame::Batch(Batch(batch.0.into_iter().map(convert).collect()))
             }
-            AnyFrame::Tcp(segment) => AnyFrame::Tcp(segment.map(convert)),
+            AnyFrame::Tcp(segment) => AnyFrame::Tcp(Box::new(segment.map(convert))),
         }
     }
 }
@@ -190,22 +191,22 @@ fn to_common_effect<L: LinkVariant>(effect: Effect<L>) -> Effect<ConfiguredLink>
 
 /// Implements `LinkVariant`. The arguments are
 /// `link, guarantee, frame type, AnyFrame variant; timer; write conversion`, optionally followed by
-/// `; disk conversion`.
+/// `; disk conversion`. `as Box` follows a variant that boxes its frame.
 macro_rules! impl_link_variant {
-    ($link:ty, $guarantee:ty, $frame:ty, $variant:path; $timer:expr; $write:expr $(; $disk:expr)?) => {
+    ($link:ty, $guarantee:ty, $frame:ty, $variant:path $(as $boxed:ident)?; $timer:expr; $write:expr $(; $disk:expr)?) => {
         impl LinkVariant for $link {
             type Provided = $guarantee;
             type Frame = $frame;
 
             fn wrap(frame: $frame) -> AnyFrame<AnyMessage> {
+                $(let frame = $boxed::new(frame);)?
                 $variant(frame)
             }
 
             fn unwrap(frame: AnyFrame<AnyMessage>) -> Option<$frame> {
-                match frame {
-                    $variant(frame) => Some(frame),
-                    _ => None,
-                }
+                let $variant(frame) = frame else { return None };
+                $(let frame = *(frame as $boxed<$frame>);)?
+                Some(frame)
             }
 
             fn timer() -> Option<Self::Timer> {
@@ -230,7 +231,7 @@ impl_link_variant!(ReliableLink<AnyMessage>, Reliable, Frame<AnyMessage>, AnyFra
 impl_link_variant!(LoggedLink<AnyMessage>, Logged, Frame<AnyMessage>, AnyFrame::Plain; Some(Retransmit); identity; identity);
 impl_link_variant!(FifoStack, Fifo, Frame<FifoFrame<AnyMessage>>, AnyFrame::Fifo; Some(Either::Right(Retransmit)); no_stack_write);
 impl_link_variant!(AuthenticatedStack, Authenticated, Sealed<Frame<AnyMessage>>, AnyFrame::Sealed; Some(Either::Left(Retransmit)); no_stack_write);
-impl_link_variant!(TcpStack, FairLoss, Segment<AnyMessage>, AnyFrame::Tcp; Some(Either::Right(Retransmit)); no_stack_write);
+impl_link_variant!(TcpStack, FairLoss, Segment<AnyMessage>, AnyFrame::Tcp as Box; Some(Either::Right(Retransmit)); no_stack_write);
 
 /// Converts the disk write of a link without storage. Such a write cannot exist, so this function is never called.
 fn no_write<T>(write: Never) -> T {

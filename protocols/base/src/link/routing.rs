@@ -1,6 +1,7 @@
 //! The routing layer of an [`AnyLink`](super::AnyLink), selected at run time. It either sends directly to neighbors or
 //! floods messages through the overlay.
 
+use alloc::boxed::Box;
 use core::convert::identity;
 
 use derive_more::Display;
@@ -21,8 +22,8 @@ const WRONG_ROUTING_MODE: &str = "routing_mode_mismatch";
 pub enum Hop<M> {
     /// A message addressed to the neighbor itself.
     Direct(M),
-    /// A flooded message, which the neighbor may forward.
-    Flooded(Flooded<M>),
+    /// A flooded message, which the neighbor may forward. It is boxed to keep direct messages small.
+    Flooded(Box<Flooded<M>>),
 }
 
 impl<M> Hop<M> {
@@ -30,7 +31,7 @@ impl<M> Hop<M> {
     pub(super) fn map<N>(self, convert: impl FnOnce(M) -> N) -> Hop<N> {
         match self {
             Hop::Direct(msg) => Hop::Direct(convert(msg)),
-            Hop::Flooded(flooded) => Hop::Flooded(flooded.map(convert)),
+            Hop::Flooded(flooded) => Hop::Flooded(Box::new(flooded.map(convert))),
         }
     }
 }
@@ -71,12 +72,12 @@ impl Protocol for RoutingLayer {
         };
         let unwrap = |arrival: Arrival<_>| {
             arrival.filter_map(|msg| match msg {
-                Hop::Flooded(msg) => Some(msg),
+                Hop::Flooded(msg) => Some(*msg),
                 Hop::Direct(_) => None,
             })
         };
         let to_outer_effect = |effect: Effect<_>| {
-            let wrap = |transmit: Transmit<_>| transmit.map(Hop::Flooded);
+            let wrap = |transmit: Transmit<_>| transmit.map(Box::new).map(Hop::Flooded);
             effect.map(wrap, identity, identity, identity)
         };
         match event.filter_map(identity, Some, unwrap, Some) {

@@ -21,6 +21,7 @@ mod peer_map;
 mod receive_window;
 mod rtt;
 mod send_buffer;
+mod send_window;
 
 use core::fmt;
 

@@ -1,6 +1,5 @@
 //! A compact map with one value per peer.
 
-use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::fmt;
 
@@ -11,10 +10,12 @@ use serde::{Deserialize, Serialize};
 ///
 /// With many peers, it takes half the memory of a `BTreeMap`, whose leaves are half empty, and a lookup has fewer cache misses.
 #[derive(Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub(super) struct PeerMap<T>(BTreeMap<u32, Block<T>>);
+pub(super) struct PeerMap<T>(Vec<Block<T>>);
 
 #[derive(Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 struct Block<T> {
+    /// The first node divided by 64. The blocks are sorted by this number.
+    number: u32,
     /// One bit for each node that has a value.
     present: u64,
     /// The values in the order of their nodes.
@@ -39,20 +40,33 @@ fn nodes(block: u32, present: u64) -> impl Iterator<Item = NodeId> {
 
 impl<T> PeerMap<T> {
     pub(super) const fn new() -> Self {
-        PeerMap(BTreeMap::new())
+        PeerMap(Vec::new())
+    }
+
+    /// Returns the index of a node's block, or else the index at which to insert it.
+    fn search(&self, node: NodeId) -> Result<usize, usize> {
+        let number = node.0 / 64;
+        match self.0.get(number as usize) {
+            // If no earlier block is missing, the number is the index.
+            Some(block) if block.number == number => Ok(number as usize),
+            _ => self.0.binary_search_by_key(&number, |block| block.number),
+        }
     }
 
     pub(super) fn get_mut(&mut self, node: NodeId) -> Option<&mut T> {
-        let block = self.0.get_mut(&(node.0 / 64))?;
+        let index = self.search(node).ok()?;
+        let block = &mut self.0[index];
         let index = block.search(node).ok()?;
         block.values.get_mut(index)
     }
 
     pub(super) fn get_or_insert_with(&mut self, node: NodeId, value: impl FnOnce() -> T) -> &mut T {
-        let block = self
-            .0
-            .entry(node.0 / 64)
-            .or_insert_with(|| Block { present: 0, values: Vec::with_capacity(1) });
+        let index = self.search(node).unwrap_or_else(|index| {
+            let block = Block { number: node.0 / 64, present: 0, values: Vec::with_capacity(1) };
+            self.0.insert(index, block);
+            index
+        });
+        let block = &mut self.0[index];
         let index = block.search(node).unwrap_or_else(|index| {
             block.present |= 1 << (node.0 % 64);
             block.values.insert(index, value());
@@ -63,13 +77,13 @@ impl<T> PeerMap<T> {
 
     /// Iterates in the order of the nodes.
     pub(super) fn iter(&self) -> impl Iterator<Item = (NodeId, &T)> {
-        self.0.iter().flat_map(|(number, block)| nodes(*number, block.present).zip(&block.values))
+        self.0.iter().flat_map(|block| nodes(block.number, block.present).zip(&block.values))
     }
 
     pub(super) fn iter_mut(&mut self) -> impl Iterator<Item = (NodeId, &mut T)> {
         self.0
             .iter_mut()
-            .flat_map(|(number, block)| nodes(*number, block.present).zip(&mut block.values))
+            .flat_map(|block| nodes(block.number, block.present).zip(&mut block.values))
     }
 }
 
@@ -81,6 +95,8 @@ impl<T: fmt::Debug> fmt::Debug for PeerMap<T> {
 
 #[cfg(test)]
 mod tests {
+    use alloc::collections::BTreeMap;
+
     use super::*;
 
     #[test]

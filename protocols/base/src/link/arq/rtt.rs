@@ -80,7 +80,7 @@ impl RttEstimator {
     }
 
     /// Returns the RTO after `backoffs` doublings, without jitter.
-    pub(super) fn rto_with_backoff(&self, backoffs: u32) -> SimDuration {
+    pub(super) fn rto_with_backoff(&self, backoffs: u8) -> SimDuration {
         let factor = 1_u64 << backoffs.min(32);
         let ns = self.rto().as_nanos().saturating_mul(factor);
         SimDuration::from_nanos(ns.min(MAX_RTO_NS))

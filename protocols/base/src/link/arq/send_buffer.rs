@@ -2,6 +2,7 @@
 
 use alloc::boxed::Box;
 use alloc::collections::VecDeque;
+use alloc::vec::Vec;
 
 use kernel::time::{LocalTime, SimDuration};
 
@@ -9,21 +10,21 @@ use super::congestion::{CongestionControl, CongestionState};
 use super::frame::TransmissionId;
 use super::receive_window::WINDOW_SIZE;
 use super::rtt::RttEstimator;
+use super::send_window::SendWindow;
 
 /// The sender's state for one receiver. A large cluster has one per pair of nodes, so the parts that few pairs need are boxed.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct SendBuffer<M> {
     /// The lowest unacknowledged sequence number, which belongs to the first slot of `window`.
     base: u64,
-    /// The send window, indexed by sequence number minus `base`. A slot is `None` if its message was acknowledged or
-    /// abandoned. The first slot is never `None`.
-    window: VecDeque<Option<UnackedMessage<M>>>,
+    /// The send window, indexed by sequence number minus `base`.
+    window: SendWindow<UnackedMessage<M>>,
     /// Messages that are waiting for space in the window. It is never empty.
     #[expect(clippy::box_collection, reason = "a pointer is a quarter of the size")]
     backlog: Option<Box<VecDeque<M>>>,
     pub(super) rtt: RttEstimator,
     /// The number of times that the timeout has doubled since the last RTT sample. New messages start with it.
-    pub(super) backoffs: u32,
+    pub(super) backoffs: u8,
     /// The time of the last ack that was not a duplicate.
     pub(super) last_ack_at: Option<LocalTime>,
     /// A lower bound on the retransmission deadlines in the window.
@@ -39,7 +40,7 @@ pub(super) struct UnackedMessage<M> {
     /// The attempt number of the latest transmission, starting at 0.
     pub(super) attempt: u32,
     /// The number of times that the timeout has doubled.
-    pub(super) backoffs: u32,
+    pub(super) backoffs: u8,
     /// The time of the first transmission.
     pub(super) first_sent_at: LocalTime,
     /// The time of the latest transmission.
@@ -62,7 +63,7 @@ impl<M> SendBuffer<M> {
             congestion: (congestion_control == CongestionControl::Aimd)
                 .then(|| Box::new(CongestionState::new())),
             base: 0,
-            window: VecDeque::new(),
+            window: SendWindow::new(),
             backlog: None,
             rtt: RttEstimator(None),
             backoffs: 0,
@@ -113,11 +114,7 @@ impl<M> SendBuffer<M> {
     /// Adds a message to the send window and returns its sequence number.
     pub(super) fn push(&mut self, pending: UnackedMessage<M>) -> u64 {
         self.next_deadline = self.next_deadline.min(pending.deadline);
-        // The first push would otherwise allocate four slots.
-        if self.window.capacity() == 0 {
-            self.window.reserve_exact(1);
-        }
-        self.window.push_back(Some(pending));
+        self.window.push(pending);
         self.base + self.window.len() as u64 - 1
     }
 
@@ -129,7 +126,7 @@ impl<M> SendBuffer<M> {
     /// backoff, the caller must update the next deadline.
     pub(super) fn on_ack(&mut self, id: TransmissionId, now: LocalTime) -> bool {
         let was_full = self.available_cwnd() == 0;
-        let Some(pending) = self.slot(id.seq).and_then(Option::take) else {
+        let Some(pending) = self.remove(id.seq) else {
             return false;
         };
         // Only the times of the first and the latest transmission are stored, so an ack for any other transmission
@@ -140,7 +137,6 @@ impl<M> SendBuffer<M> {
             self.add_rtt_sample(now.since(pending.last_sent_at));
         }
         self.last_ack_at = Some(now);
-        self.advance_base();
         if let Some(congestion) = &mut self.congestion {
             let sent_at = match id.attempt == pending.attempt {
                 true => pending.last_sent_at,
@@ -197,32 +193,25 @@ impl<M> SendBuffer<M> {
         }
     }
 
-    fn slot(&mut self, seq: u64) -> Option<&mut Option<UnackedMessage<M>>> {
+    /// Removes a message from the window, and advances the window past the free slots at its start.
+    fn remove(&mut self, seq: u64) -> Option<UnackedMessage<M>> {
         let index = usize::try_from(seq.checked_sub(self.base)?).ok()?;
-        self.window.get_mut(index)
-    }
-
-    fn advance_base(&mut self) {
-        while let Some(None) = self.window.front() {
-            self.window.pop_front();
-            self.base += 1;
-        }
+        let length = self.window.len();
+        let pending = self.window.remove(index)?;
+        self.base += (length - self.window.len()) as u64;
+        Some(pending)
     }
 
     /// Abandons the overdue messages that have been transmitted `max_attempts` times, and returns their count.
     pub(super) fn abandon_exhausted(&mut self, now: LocalTime, max_attempts: u32) -> u32 {
-        let mut abandoned = 0;
-        for slot in &mut self.window {
-            let is_exhausted = |pending: &UnackedMessage<M>| {
-                pending.deadline <= now && pending.attempt + 1 >= max_attempts
-            };
-            if slot.as_ref().is_some_and(is_exhausted) {
-                *slot = None;
-                abandoned += 1;
-            }
-        }
-        self.advance_base();
-        abandoned
+        let exhausted: Vec<u64> = (self.base..)
+            .zip(self.window.iter())
+            .filter(|(_, slot)| {
+                slot.as_ref().is_some_and(|it| it.deadline <= now && it.attempt + 1 >= max_attempts)
+            })
+            .map(|(seq, _)| seq)
+            .collect();
+        exhausted.into_iter().map(|seq| u32::from(self.remove(seq).is_some())).sum()
     }
 
     /// Returns the messages to retransmit at `now`, with their sequence numbers. The caller must give each one a new
@@ -233,7 +222,7 @@ impl<M> SendBuffer<M> {
     ) -> impl Iterator<Item = (u64, &mut UnackedMessage<M>)> {
         let (available, has_congestion_control) =
             (self.available_cwnd(), self.congestion.is_some());
-        let unacked = (self.base..).zip(&mut self.window);
+        let unacked = (self.base..).zip(self.window.iter_mut());
         unacked
             .filter_map(|(seq, slot)| Some((seq, slot.as_mut()?)))
             .filter(move |(_, pending)| match has_congestion_control {
