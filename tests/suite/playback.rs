@@ -1,10 +1,12 @@
 //! Stepping through a run reproduces it and shows the changes made by each event.
 
+use std::collections::BTreeSet;
+
 use builtin::builtin_registry;
 use engine::trace::TraceEventKind;
 use kernel::id::NodeId;
 use scenarios::format::{Overrides, Sources, read};
-use scenarios::run::{AssertionStatus, Playback, RunOptions, playback, run};
+use scenarios::run::{AssertionStatus, Playback, RunOptions, inspect, playback, run};
 use scenarios::testing::parse;
 
 /// Returns the playback of a run in which the sender crashes after sending to node 1, and node 1 does not relay.
@@ -61,6 +63,35 @@ fn states_are_captured_after_each_event() {
     assert!(changes[0].steps[0].2[0].contains("EagerMulticast {"));
     assert_eq!(changes[0].event, 0);
     assert!(!changes[1].steps.is_empty());
+}
+
+/// A playback formats only the layers that have changed, and `inspect` formats the whole state.
+#[test]
+fn captured_states_equal_the_states_of_a_rerun() {
+    let (mut protocols, mut compared) = (BTreeSet::new(), 0);
+    let runs = crate::golden::library_runs(500);
+    for run in runs.filter(|it| protocols.insert(it.scenario.protocol.entry.info.name)) {
+        let Playback { trace, states, .. } = playback(&run.scenario, Some(500)).unwrap();
+        let inputs =
+            trace.events.iter().filter(|it| matches!(it.kind, TraceEventKind::Recv { .. }));
+        for input in inputs.rev().step_by(7).take(4) {
+            let mut parts: Vec<&str> = Vec::new();
+            for diff in states.iter().filter(|it| it.node == input.node && it.event <= input.id) {
+                let mut old = std::mem::take(&mut parts).into_iter();
+                for (kept, deleted, inserted) in &diff.steps {
+                    parts.extend(
+                        old.by_ref().take(*kept).chain(inserted.iter().map(String::as_str)),
+                    );
+                    old.by_ref().take(*deleted).for_each(drop);
+                }
+                parts.extend(old);
+            }
+            let ([_, after], _) = inspect(&run.scenario, input.node, input.id).unwrap();
+            assert_eq!(parts.join(", "), after, "{}, event {}", run.scenario.name, input.id);
+            compared += 1;
+        }
+    }
+    assert!(compared > 100, "only {compared} states were compared");
 }
 
 /// The states of a Raft server grow with its log, and the statuses must not end with them.

@@ -202,14 +202,17 @@ impl<'a> Capture<'a> {
         }
     }
 
-    fn capture_states(&mut self, engine: &AnyEngine<'_>, nodes: BTreeSet<NodeId>) {
+    fn capture_states(&mut self, engine: &mut AnyEngine<'_>, nodes: BTreeSet<NodeId>) {
         let event = self.target;
         if self.state_bytes > STATE_BYTES_MAX {
             self.playback.states_end.get_or_insert(event);
         }
         for node in nodes.into_iter().filter(|_| self.playback.states_end.is_none()) {
-            let (text, previous) =
-                (engine.format_state(node), self.states.entry(node).or_default());
+            let text = match Policy::of(self.scenario).caches_states {
+                true => engine.format_state_cached(node),
+                false => engine.format_state(node),
+            };
+            let previous = self.states.entry(node).or_default();
             self.state_bytes += text.len();
             if *previous != text {
                 self.playback.states.push(StateDiff::new(event, node, previous, &text));

@@ -12,6 +12,8 @@ pub(super) struct Policy {
     pub(super) reruns_max: u64,
     /// Whether the nodes are state machines, with a declared fault model, a visible state and no messages outside the trace.
     pub(super) has_state_machines: bool,
+    /// Whether comparing a state with an earlier copy is cheaper than formatting it.
+    pub(super) caches_states: bool,
     /// Whether explanations show messages and timers. If not, they show operations and logs, and a crash is a power loss.
     pub(super) shows_messages: bool,
 }
@@ -22,12 +24,14 @@ impl Policy {
             can_repeat: true,
             reruns_max: 24,
             has_state_machines: false,
+            caches_states: false,
             shows_messages: true,
         };
+        const STATE_MACHINE: Policy =
+            Policy { reruns_max: 200, has_state_machines: true, ..PROGRAM };
         match scenario.protocol.nodes {
-            NodeKind::Native | NodeKind::Interpreted | NodeKind::Hosted => {
-                Policy { reruns_max: 200, has_state_machines: true, ..PROGRAM }
-            }
+            NodeKind::Native => Policy { caches_states: true, ..STATE_MACHINE },
+            NodeKind::Interpreted | NodeKind::Hosted => STATE_MACHINE,
             NodeKind::Program => PROGRAM,
             NodeKind::BlackBox => Policy { shows_messages: false, ..PROGRAM },
             NodeKind::RealTime => Policy { can_repeat: false, ..PROGRAM },

@@ -50,6 +50,7 @@
 //! assert_eq!(effects, [Effect::Request(Transmit { to: Group::Others, msg: 1 }), Effect::Arm(0, PERIOD)]);
 //! ```
 
+use core::any::Any;
 use core::fmt::{Debug, Display};
 use core::hash::Hash;
 
@@ -78,6 +79,23 @@ pub struct StateSummary {
     /// A short list, such as the end of a log. The viewer draws the last 12 items as boxes.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub items: Vec<String>,
+}
+
+/// A type-erased layer or disk.
+#[doc(hidden)] // For the engine.
+pub trait StatePart: Any + Debug {
+    fn copy(&self) -> Box<dyn StatePart>;
+    fn equals(&self, other: &dyn StatePart) -> bool;
+}
+
+impl<T: Clone + Eq + Debug + 'static> StatePart for T {
+    fn copy(&self) -> Box<dyn StatePart> {
+        Box::new(self.clone())
+    }
+
+    fn equals(&self, other: &dyn StatePart) -> bool {
+        (other as &dyn Any).downcast_ref() == Some(self)
+    }
 }
 
 /// A protocol layer: a deterministic state machine with a single event handler.
@@ -143,6 +161,12 @@ pub trait Protocol: Clone + Eq + Hash + Debug + 'static {
     /// layers.
     fn visit_layers<'a>(&'a self, disk: &'a Self::Disk, visit: &mut dyn FnMut(LayerRef<'a>)) {
         visit(LayerRef::of(self, disk));
+    }
+
+    /// Passes each part of the state that can change on its own. A stack has one part for each layer.
+    #[doc(hidden)] // For the engine.
+    fn visit_parts(&self, visit: &mut dyn FnMut(&dyn StatePart)) {
+        visit(self);
     }
 
     /// Stacks this layer on top of `lower`. Calls can be chained from top to bottom: `a.over(b).over(c)`.

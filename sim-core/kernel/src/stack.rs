@@ -43,7 +43,7 @@ use super::either::Either;
 use super::env::Env;
 use super::invariant::{Invariant, LayerRef};
 use super::port::Ind;
-use super::protocol::{Effect, Effects, Emit, Event, Protocol};
+use super::protocol::{Effect, Effects, Emit, Event, Protocol, StatePart};
 
 /// A protocol made of one layer on top of another. Created by [`Protocol::over`].
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -114,6 +114,11 @@ where
     fn visit_layers<'a>(&'a self, disk: &'a Self::Disk, visit: &mut dyn FnMut(LayerRef<'a>)) {
         self.upper.visit_layers(&disk.upper, visit);
         self.lower.visit_layers(&disk.lower, visit);
+    }
+
+    fn visit_parts(&self, visit: &mut dyn FnMut(&dyn StatePart)) {
+        self.upper.visit_parts(visit);
+        self.lower.visit_parts(visit);
     }
 }
 

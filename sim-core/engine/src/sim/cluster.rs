@@ -14,7 +14,7 @@ use kernel::id::NodeId;
 use kernel::port::Group;
 use kernel::port_spec::Correlation;
 use kernel::property::{Measurement, Moment, RunEnd};
-use kernel::protocol::StateSummary;
+use kernel::protocol::{StatePart, StateSummary};
 use kernel::time::{LocalTime, SimDuration, SimTime};
 use kernel::wire;
 use serde::Serialize;
@@ -321,8 +321,8 @@ pub trait Cluster {
     /// Returns the verdicts that [`Cluster::finish`] would return now, without modifying the checkers.
     fn verdicts(&self, end: &RunEnd) -> Vec<PropertyVerdict>;
 
-    /// Returns a human-readable dump of a node's program and disk. An empty disk is omitted.
-    fn format_state(&self, node: NodeId) -> String;
+    /// Passes each part of a node's program, and then its disk unless it is empty, with a label that precedes its text.
+    fn visit_state(&self, node: NodeId, visit: &mut dyn FnMut(&str, &dyn StatePart));
 
     /// Returns the pretty-printed state of each layer of a node, from top to bottom.
     fn format_layers(&self, node: NodeId) -> Vec<String>;

@@ -14,6 +14,7 @@
 //! The event loop is in `run.rs` and the effect interpreter in `interpret.rs`. The send path is in `net/send.rs` and
 //! `net/transit.rs`, and the receive path in `net/receive.rs`.
 
+use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use super::inspection::StateCapture;
@@ -41,6 +42,7 @@ use super::real_time::RealTimeState;
 use super::run::{FIRST_MEMORY_CHECK, RunState};
 use super::schedule::{ScheduledEvent, Scheduler};
 use super::setup::{Limits, Setup};
+use super::state_text::StateCache;
 use super::timers::Timers;
 use super::workload::{JobSchedule, Workload};
 use crate::trace::{Recorder, RequestOrigin, StringId, TraceEvent, TraceEventKind};
@@ -69,6 +71,8 @@ pub struct Engine<'s, C: ?Sized> {
     pub(super) inspects_handlers: bool,
     /// The inputs whose states are captured, and the states so far. See [`AnyEngine::capture_states`].
     pub(super) state_capture: Option<Box<StateCapture>>,
+    /// The states that [`AnyEngine::format_state_cached`] has formatted last.
+    pub(super) state_caches: BTreeMap<NodeId, StateCache>,
     /// The last measured size of the node states and the overlay, in bytes. If the memory limit was hit during startup,
     /// the size is extrapolated to the whole cluster.
     pub(super) state_bytes: u64,
@@ -120,6 +124,7 @@ impl<'s, C> Engine<'s, C> {
             step_inputs: None,
             inspects_handlers: false,
             state_capture: None,
+            state_caches: BTreeMap::new(),
             state_bytes: 0,
             messages_by_node: Vec::new(),
             next_memory_check: FIRST_MEMORY_CHECK,

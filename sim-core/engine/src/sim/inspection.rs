@@ -69,12 +69,6 @@ impl AnyEngine<'_> {
         self.event_log.recorder().map_or(&[], |it| it.events())
     }
 
-    /// Returns a multi-line, human-readable dump of a node's program and disk. An empty disk is omitted.
-    #[must_use]
-    pub fn format_state(&self, node: NodeId) -> String {
-        self.cluster.format_state(node)
-    }
-
     /// Returns the pretty-printed state of each layer of a node, from top to bottom. It omits the disk and the links.
     #[must_use]
     pub fn format_layers(&self, node: NodeId) -> Vec<String> {

@@ -84,6 +84,7 @@ mod schedule;
 mod setup;
 mod simulation;
 mod slab;
+mod state_text;
 mod timers;
 mod typed_cluster;
 mod workload;

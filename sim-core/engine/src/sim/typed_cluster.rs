@@ -12,8 +12,8 @@ use kernel::invariant::{Invariant, NodeLayer};
 use kernel::port::{Arrival, Ind, Req, Transmit};
 use kernel::port_spec::{Correlate, Correlation};
 use kernel::property::{Measurement, Moment, Observation, Property, RunEnd};
-use kernel::protocol::StateSummary;
 use kernel::protocol::{Effect, Emit, Event, Node, Protocol};
+use kernel::protocol::{StatePart, StateSummary};
 use kernel::time::SimDuration;
 use kernel::wire;
 
@@ -525,12 +525,12 @@ impl<P: Node> Cluster for TypedCluster<'_, P> {
         self.checkers.fork().finish(end)
     }
 
-    fn format_state(&self, node: NodeId) -> String {
+    fn visit_state(&self, node: NodeId, visit: &mut dyn FnMut(&str, &dyn StatePart)) {
         let Process { program, disk, .. } = &self.processes[node.index()];
-        if *disk == P::Disk::default() {
-            return format!("{program:?}");
+        program.visit_parts(&mut |part| visit("", part));
+        if *disk != P::Disk::default() {
+            visit("disk ", disk);
         }
-        format!("{program:?}\ndisk {disk:?}")
     }
 
     fn format_layers(&self, node: NodeId) -> Vec<String> {

@@ -55,14 +55,16 @@ fn common_parts(old: &[u8], new: &[u8]) -> (usize, usize) {
     let start = CHUNK * chunks.take_while(|(one, other)| one == other).count();
     let rest = old[start..].iter().zip(&new[start..]).take_while(|(one, other)| one == other);
     let common = &old[..start + rest.count()];
-    let pairs = || common.iter().zip(common.get(1..).unwrap_or_default());
-    // Without a branch, the compiler vectorizes the count.
+    let shifted = common.get(1..).unwrap_or_default();
     let is_separator = |(one, next): (&u8, &u8)| (*one == b',') & (*next == b' ');
-    let length = pairs().rposition(is_separator).map_or(0, |index| index + SEPARATOR.len());
-    (
-        length,
-        pairs().fold(0_usize, |count, pair| count.wrapping_add(usize::from(is_separator(pair)))),
-    )
+    let last = common.iter().zip(shifted).rposition(is_separator);
+    // The count of a chunk fits in a byte. Without a branch, the compiler vectorizes it.
+    let count = |(ones, nexts): (&[u8], &[u8])| {
+        let separators = ones.iter().zip(nexts).map(|pair| u8::from(is_separator(pair)));
+        usize::from(separators.fold(0, u8::wrapping_add))
+    };
+    let parts = common.chunks(CHUNK).zip(shifted.chunks(CHUNK)).map(count).sum();
+    (last.map_or(0, |index| index + SEPARATOR.len()), parts)
 }
 
 /// Returns the old and the new parts until the texts match again. If there is no match within [`MAX_RESYNC_DISTANCE`]
