@@ -54,6 +54,15 @@ impl PackedStrings {
         &self.buffer[start as usize..self.ends[index] as usize]
     }
 
+    /// Returns the index of the first string that equals `text`.
+    pub(super) fn position(&self, text: &str) -> Option<usize> {
+        // Slices of bytes need no checks for character boundaries.
+        let mut start = 0;
+        self.ends.iter().map(|end| *end as usize).position(|end| {
+            self.buffer.as_bytes()[std::mem::replace(&mut start, end)..end] == *text.as_bytes()
+        })
+    }
+
     pub(super) fn iter(&self) -> impl DoubleEndedIterator<Item = &str> {
         (0..self.ends.len()).map(|index| self.get(index))
     }

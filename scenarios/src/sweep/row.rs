@@ -262,7 +262,7 @@ impl RunRow {
         for (name, value) in self.names().zip(self.values.iter()) {
             json.push(if json.is_empty() { '{' } else { ',' });
             match has_plain_names {
-                true => json.extend(["\"", name, "\""]),
+                true => quote_plain(&mut json, name),
                 false => quote(&mut json, name),
             }
             json.push(':');
@@ -284,7 +284,7 @@ impl RunRow {
     }
 
     fn column_index(&self, name: &str) -> Option<usize> {
-        self.names().position(|known| known == name)
+        self.names.position(name)
     }
 
     /// Returns a column's value as JSON, or `None` if it is absent or null.
@@ -389,12 +389,16 @@ fn needs_escaping(text: &str) -> bool {
 fn quote(json: &mut String, text: &str) {
     match needs_escaping(text) {
         true => json.push_str(&serde_json::Value::from(text).to_string()),
-        false => {
-            json.push('"');
-            json.push_str(text);
-            json.push('"');
-        }
+        false => quote_plain(json, text),
     }
+}
+
+/// Appends a `text` that needs no escaping as a JSON string.
+#[inline]
+fn quote_plain(json: &mut String, text: &str) {
+    json.push('"');
+    json.push_str(text);
+    json.push('"');
 }
 
 /// Decodes a JSON string. Returns other JSON values unchanged.

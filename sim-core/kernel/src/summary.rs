@@ -67,11 +67,13 @@ pub fn node_list(nodes: &[NodeId]) -> String {
 /// Formats a count with a singular or plural noun: `1 message`, `2 messages`, `3 deliveries`.
 #[must_use]
 pub fn pluralize(count: u64, noun: &str) -> String {
-    match (count, noun.strip_suffix('y')) {
-        (1, _) => format!("1 {noun}"),
-        (_, Some(stem)) if !stem.ends_with(['a', 'e', 'o']) => format!("{count} {stem}ies"),
-        _ => format!("{count} {noun}s"),
-    }
+    let (stem, suffix) = match (count, noun.strip_suffix('y')) {
+        (1, _) => (noun, ""),
+        (_, Some(stem)) if !stem.ends_with(['a', 'e', 'o']) => (stem, "ies"),
+        _ => (noun, "s"),
+    };
+    // Every run of a search calls this function, and `format!` would grow its string several times.
+    [&count.to_string(), " ", stem, suffix].concat()
 }
 
 /// A writer that accepts a limited number of characters and then returns an error.

@@ -172,11 +172,10 @@ fn interarrival_times(every: &RequestInterval, key: u64, nodes: usize) -> sim::I
 }
 
 /// Returns a report for each fault, indexed by fault number. The entry is `None` for a network fault that cannot fire.
-fn all_faults(scenario: &Scenario) -> Vec<Option<FaultReport>> {
+fn all_faults(scenario: &Scenario) -> impl Iterator<Item = Option<FaultReport>> {
     let scenario_faults = scenario.faults.iter().map(|fault| {
         Some(FaultReport {
             id: format!("faults[{}]", fault.index),
-
             is_optional: fault.kind.chaos().is_some(),
             span: Some(fault.span),
             ..FaultReport::default()
@@ -192,13 +191,8 @@ fn all_faults(scenario: &Scenario) -> Vec<Option<FaultReport>> {
             ..FaultReport::default()
         })
     });
-    let mut all: Vec<_> =
-        scenario_faults.chain(network::fault_reports(scenario)).chain(interleaving).collect();
-    for (number, fault) in (0..).zip(&mut all) {
-        let Some(fault) = fault else { continue };
-        fault.number = number;
-    }
-    all
+    let all = scenario_faults.chain(network::fault_reports(scenario)).chain(interleaving);
+    all.zip(0..).map(|(fault, number)| Some(FaultReport { number, ..fault? }))
 }
 
 /// Returns the description of a fault, with the names of its nodes. Those of `scenario.faults` are costly, so reports start without them.
@@ -218,7 +212,7 @@ pub fn fault_names(scenario: &Scenario) -> Vec<FaultName> {
         Some(fault) => FaultName::new(fault.id.clone(), describe_fault(scenario, &fault)),
         None => FaultName::new("network", ""),
     };
-    all_faults(scenario).into_iter().map(name_of).collect()
+    all_faults(scenario).map(name_of).collect()
 }
 
 /// Returns the names of [`fault_names`] with each fault's kind in place of its index, which other faults can change.
@@ -241,8 +235,7 @@ pub(super) fn fault_reports(scenario: &Scenario, counts: &[sim::FaultCount]) -> 
             ..fault
         })
     };
-    let mut all =
-        Vec::from_iter(all_faults(scenario).into_iter().zip(counts).filter_map(with_count));
+    let mut all = Vec::from_iter(all_faults(scenario).zip(counts).filter_map(with_count));
     all.rotate_left(scenario.faults.len());
     all
 }
