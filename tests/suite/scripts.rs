@@ -224,7 +224,7 @@ fn impossible_actions_fail_at_the_line_of_the_test() {
     let cases: [(Script, &str); 13] = [
         (|sim| sim.request(NodeId(0), r#"Apend("x")"#), "Append"),
         (|sim| sim.request(NodeId(5), r#"Append("x")"#), "node 5"),
-        (|sim| _ = sim.inject(r#"Crash(node: 0, at: "1s")"#), "starts at once"),
+        (|sim| _ = sim.inject(r#"Crash(node: 0, at: "1s")"#), "starts immediately"),
         (|sim| _ = sim.inject("Join(node: 0)"), "before the nodes boot"),
         (|sim| _ = sim.inject("Pause(node: 0)"), "`for`"),
         (|sim| _ = sim.inject("Crash(node: 0"), "error"),

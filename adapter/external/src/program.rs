@@ -35,7 +35,7 @@ pub struct ProgramSettings {
     args: Vec<String>,
     /// Working directory of the program, relative to the scenario file.
     directory: PathBuf,
-    /// Environment variables. The program inherits only `PATH` and `HOME`.
+    /// Environment variables. The program inherits only `PATH` and `HOME`, and on Windows `SYSTEMROOT`, `TEMP` and `USERPROFILE`.
     env: Named<String>,
     /// Way in which the program is executed.
     #[setting(default = "Supervised")]

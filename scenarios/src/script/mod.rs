@@ -215,7 +215,7 @@ impl Session {
     pub fn inject(&mut self, fault: &str) -> Result<FaultHandle, ScriptError> {
         if ["at", "when"].into_iter().any(|it| source_of(fault, None, &[it]).is_some()) {
             return Err(ScriptError::Unsupported(
-                "an injected fault starts at once; remove its `at` or `when`",
+                "an injected fault starts immediately; remove its `at` or `when`",
             ));
         }
         let at = self.run.reserve_instant()?;
