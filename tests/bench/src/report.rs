@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 
 use serde::Serialize;
-use viz::{Axis, Chart, Point, Series, Shape, Theme, Unit};
+use viz::{Axis, Chart, HeatMap, Theme};
 
 use crate::measure::Sample;
 use crate::subject::Subject;
@@ -160,42 +160,30 @@ impl Results {
         serde_json::to_string_pretty(&self.cells)
     }
 
-    /// Renders a chart with a logarithmic axis and one point per subject and workload. Error bars span all rounds.
+    /// Renders a heat map of the medians, with one row per workload and one column per subject.
     pub fn svg(&self) -> String {
-        let mut names: Vec<&str> = Vec::new();
-        for cell in &self.cells {
-            if !names.contains(&cell.workload) {
-                names.push(cell.workload);
-            }
-        }
-        let series = Subject::ALL.iter().map(|subject| {
-            let point = |(index, name): (usize, &&str)| {
-                let ns = self.cell(name, *subject)?.ns();
-                Some(Point {
-                    x: index as f64 + 1.0,
-                    y: median(ns.clone()),
-                    low: ns.iter().copied().fold(f64::INFINITY, f64::min),
-                    high: ns.iter().copied().fold(0.0, f64::max),
-                })
-            };
-            let points = names.iter().enumerate().filter_map(point).collect();
-            Series::new(subject.name(), Shape::Points, points)
-        });
-        let ticks = (1..=names.len()).map(|index| index as f64).collect();
-        let x = Axis::linear("workload").with_ticks(ticks);
-        let y = Axis::log("CPU time per delivery").with_unit(Unit::Nanoseconds);
-        let mut chart = Chart::from_series(
-            "CPU time per delivered message",
-            x,
-            y,
-            series.filter(|series| !series.points.is_empty()).collect(),
-        );
-        let numbered = names.iter().enumerate();
-        let numbered = numbered.map(|(index, name)| format!("{} {name}", index + 1));
-        let list = numbered.collect::<Vec<_>>().join(", ");
-        chart.subtitle =
-            "Median of interleaved runs; error bars show the minimum and maximum".into();
-        chart.notes = vec![format!("Workloads: {list}.")];
+        let workloads: Vec<&Cell> =
+            self.cells.chunk_by(|a, b| a.workload == b.workload).map(|it| &it[0]).rev().collect();
+        let is_measured = |subject: &&Subject| self.cells.iter().any(|it| it.subject == **subject);
+        let subjects: Vec<&Subject> = Subject::ALL.iter().filter(is_measured).collect();
+        let row = |first: &&Cell| {
+            let cells = subjects.iter().map(|subject| self.cell(first.workload, **subject));
+            cells.map(|cell| Some(median(cell?.ns()).round())).collect()
+        };
+        let heat_map = HeatMap {
+            columns: subjects.iter().map(|it| it.name().to_owned()).collect(),
+            rows: workloads
+                .iter()
+                .map(|it| format!("{}: {}", it.workload, it.description))
+                .collect(),
+            values: workloads.iter().map(row).collect(),
+            value: Axis::log("nanoseconds"),
+        };
+        let (x, y) = (Axis::linear("simulator"), Axis::linear("workload"));
+        let mut chart = Chart::from_heat_map("CPU time per delivered message", x, y, heat_map);
+        chart.subtitle = "Median of interleaved runs, in nanoseconds. Lower is better.".into();
+        chart.notes = vec!["A dash marks a workload that is too large for a simulator, or is not implemented for it.".into()];
+        chart.size = (1120, 520);
         chart.svg(Theme::Light)
     }
 }
