@@ -15,6 +15,7 @@ use alloc::collections::BTreeMap;
 use alloc::vec;
 use alloc::vec::Vec;
 use core::fmt;
+use core::hash::{Hash, Hasher};
 use core::marker::PhantomData;
 
 use kernel::prelude::*;
@@ -57,11 +58,52 @@ pub struct CausalMulticast<P, G> {
     next_seq: u32,
     /// Number of messages delivered from each process (the vector clock `V` in the book).
     delivered: Vec<u32>,
-    /// Messages that are waiting for their causal predecessors, by origin, sequence number and position in the arrival order.
-    pending: BTreeMap<(NodeId, u32, u64), VectorClockMessage<P>>,
-    /// Number of arrivals since `pending` was last empty.
-    arrivals: u64,
+    /// Messages that are waiting for their causal predecessors.
+    pending: HoldBackQueue<P>,
     guarantee: PhantomData<fn() -> G>,
+}
+
+/// A list of messages in arrival order, with an index by origin and sequence number.
+///
+/// The arrival numbers depend on messages that have left the queue. Comparisons ignore them, so that an exploration merges equivalent states.
+#[derive(Clone)]
+struct HoldBackQueue<P> {
+    /// The messages by origin, sequence number and arrival number.
+    messages: BTreeMap<(NodeId, u32, u64), VectorClockMessage<P>>,
+    arrivals: u64,
+}
+
+impl<P> HoldBackQueue<P> {
+    fn push(&mut self, origin: NodeId, data: VectorClockMessage<P>) {
+        self.arrivals += 1;
+        self.messages.insert((origin, data.vector_clock[origin.index()], self.arrivals), data);
+    }
+
+    fn in_arrival_order(&self) -> Vec<(NodeId, &VectorClockMessage<P>)> {
+        let mut all = Vec::from_iter(&self.messages);
+        all.sort_by_key(|((.., arrival), _)| *arrival);
+        all.into_iter().map(|((origin, ..), data)| (*origin, data)).collect()
+    }
+}
+
+impl<P: PartialEq> PartialEq for HoldBackQueue<P> {
+    fn eq(&self, other: &Self) -> bool {
+        self.in_arrival_order() == other.in_arrival_order()
+    }
+}
+
+impl<P: Eq> Eq for HoldBackQueue<P> {}
+
+impl<P: Hash> Hash for HoldBackQueue<P> {
+    fn hash<H: Hasher>(&self, hasher: &mut H) {
+        self.in_arrival_order().hash(hasher);
+    }
+}
+
+impl<P: fmt::Debug> fmt::Debug for HoldBackQueue<P> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.in_arrival_order().fmt(f)
+    }
 }
 
 impl<P, G> CausalMulticast<P, G> {
@@ -71,8 +113,7 @@ impl<P, G> CausalMulticast<P, G> {
         CausalMulticast {
             next_seq: 0,
             delivered: Vec::new(),
-            pending: BTreeMap::new(),
-            arrivals: 0,
+            pending: HoldBackQueue { messages: BTreeMap::new(), arrivals: 0 },
             guarantee: PhantomData,
         }
     }
@@ -122,9 +163,7 @@ impl<P: Payload, G: AtLeast<Reliable>> CausalMulticast<P, G> {
         }
         if !self.is_deliverable(origin, &data) {
             fx.mark("causal_waited");
-            self.arrivals += 1;
-            self.pending.insert((origin, data.vector_clock[origin.index()], self.arrivals), data);
-            return;
+            return self.pending.push(origin, data);
         }
         let mut next = Some((origin, data));
         while let Some((origin, data)) = next {
@@ -137,18 +176,17 @@ impl<P: Payload, G: AtLeast<Reliable>> CausalMulticast<P, G> {
 
     /// Removes the deliverable message that arrived first. Only the next message of each origin can be deliverable.
     fn take_deliverable(&mut self) -> Option<(NodeId, VectorClockMessage<P>)> {
-        if self.pending.is_empty() {
-            self.arrivals = 0;
+        if self.pending.messages.is_empty() {
             return None;
         }
         let origins = (0..).map(NodeId).zip(&self.delivered);
         let (&key, _) = origins
             .flat_map(|(origin, &seq)| {
-                self.pending.range((origin, seq, 0)..=(origin, seq, u64::MAX))
+                self.pending.messages.range((origin, seq, 0)..=(origin, seq, u64::MAX))
             })
             .filter(|((origin, ..), data)| self.is_deliverable(*origin, data))
             .min_by_key(|((.., arrival), _)| *arrival)?;
-        Some((key.0, self.pending.remove(&key)?))
+        Some((key.0, self.pending.messages.remove(&key)?))
     }
 
     /// Returns whether all causal predecessors of the message have been delivered.
@@ -227,6 +265,32 @@ mod tests {
             harness.indication(data(1, [0, 0, 0], 'q')).effects(),
             [deliver_effect(1, 'q'), deliver_effect(2, 'a')]
         );
+    }
+
+    /// Generates every sequence of up to four of five messages. The state must depend only on the number of delivered messages and
+    /// on the order of the others.
+    #[test]
+    fn states_are_equal_if_the_same_messages_wait_in_the_same_order() {
+        let mut states = Vec::new();
+        for code in 0..5_u32.pow(4) {
+            let mut harness = TestHarness::new(Layer::new());
+            let (mut delivered, mut waiting) = (0, Vec::new());
+            harness.boot();
+            for seq in [1, 5, 25, 125].map(|power| code / power % 5) {
+                if seq >= delivered && !waiting.contains(&seq) {
+                    harness.indication(data(1, [0, seq, 0], 'x'));
+                    waiting.push(seq);
+                }
+                while let Some(index) = waiting.iter().position(|it| *it == delivered) {
+                    waiting.remove(index);
+                    delivered += 1;
+                }
+            }
+            states.push(((delivered, waiting), harness.layer.clone()));
+        }
+        for (model, state) in &states {
+            assert!(states.iter().all(|it| (it.0 == *model) == (it.1 == *state)), "{model:?}");
+        }
     }
 
     #[test]
