@@ -8,7 +8,8 @@
 //!   delays.
 //! * Fault model: crash-recovery with stable storage. A majority must be up.
 //! * Limitations: nothing is committed without a majority. With an asymmetric partition, or if all servers time out
-//!   simultaneously, the cluster may have no leader even though a majority is up.
+//!   simultaneously, the cluster may have no leader even though a majority is up. A server that knows a leader
+//!   resubmits all its pending requests once per election timeout, so a backlog that lasts for many timeouts has a quadratic cost.
 //!
 //! # Figure 2 in the code
 //!
