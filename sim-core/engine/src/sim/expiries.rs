@@ -10,7 +10,7 @@ use kernel::time::{SimDuration, SimTime};
 /// is not before its deadline. If there is no such time, the timer never fires. A tick always fires at
 /// its deadline.
 ///
-/// As in [`MessageScript`], a timer's kind is the first word of its name in the trace, such as `election` for
+/// As in [`MessageScript`](super::MessageScript), a timer's kind is the first word of its name in the trace, such as `election` for
 /// `election timeout`. A full name, such as `call 3`, selects a single timer.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ScriptedTimers(BTreeMap<(NodeId, String), BTreeSet<SimTime>>);
