@@ -33,6 +33,8 @@ SUPERLINEAR = {
     "ReplicatedService, outage": "calls time out in the backlog, and their retries add to it",
     "RumorMongering, burst": "each message scans the rumors that are hot at the same time",
     "RumorMongering, outage": "each message scans the rumors that are hot at the same time",
+    "Saga, outage": "each pending request is retried until the outage ends",
+    "Topics, outage": "each pending request is retried until the outage ends",
 }
 
 # In these scenarios, the number of events is linear in the parameter `n`. A latency of seconds keeps all operations pending at once.
