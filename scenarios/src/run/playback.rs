@@ -28,7 +28,7 @@ const EVENTS_MAX: u64 = 20_000;
 /// States are captured only if events × nodes is at most this value. Every property is evaluated after each event, and
 /// most properties keep state for each node.
 const NODE_CHECKS_MAX: u64 = 20_000_000;
-/// Maximum total size of the states that are formatted and compared, in bytes. It limits the time of a capture.
+/// Maximum total size of the compared states, including their cached parts, in bytes. It limits the time of a capture.
 const STATE_BYTES_MAX: usize = 256 << 20;
 /// The number of times at which phases are sampled outside the window of an excerpt.
 const PHASE_SAMPLES: u64 = 2_000;
