@@ -78,8 +78,9 @@ fn crates_depend_only_on_lower_layers() {
     check("sim-core/kernel", "");
     check("sim-core/engine", "kernel");
     check("sim-core/stats", "kernel");
+    check("sim-core/allocator", "");
     check("protocols/base", "kernel");
-    check("scenarios", "kernel engine base stats");
+    check("scenarios", "kernel engine base stats allocator");
     check("adapter/supervisor", "");
     check("adapter/determinism", "kernel");
     check("adapter/rust", "kernel engine");

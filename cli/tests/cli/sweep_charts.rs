@@ -251,6 +251,47 @@ fn jobs_share_the_memory_limit_without_changing_a_row() {
     }
 }
 
+/// Each run needs a large part of the budget: for its links, its messages in flight or its overlay.
+#[cfg(target_os = "linux")]
+#[test]
+fn more_jobs_do_not_multiply_the_resident_memory() {
+    use std::process::Stdio;
+
+    const BUDGET_KIB: u64 = 8 << 10;
+    // A huge page for each thread would exceed this small budget. Child processes inherit the setting.
+    rustix::thread::disable_transparent_huge_pages(true).expect("Linux should allow the setting");
+    let peak_kib = |fields: &str, jobs: &str| {
+        let dir = temp_dir();
+        let scenario = format!(
+            r#"(name: "a", {fields}, network: (latency: Uniform(1ms, 5ms)), workload: (at: 1ms, node: 0, do: Multicast("x")),
+                stop: (memory: {BUDGET_KIB}KiB), sweep: (seeds: {jobs}))"#
+        );
+        fs::write(dir.path().join("a.ron"), scenario).expect("writing the file should succeed");
+        let mut command = crate::common::stormglass();
+        command.current_dir(&dir).args(["sweep", "a.ron", "-j", jobs]);
+        let mut child =
+            command.stdout(Stdio::null()).stderr(Stdio::null()).spawn().expect("it should start");
+        let (status, mut peak) = (format!("/proc/{}/status", child.id()), 0);
+        while child.try_wait().expect("the process should exist").is_none() {
+            let status = fs::read_to_string(&status).unwrap_or_default();
+            let line = status.lines().find_map(|line| line.strip_prefix("VmHWM:"));
+            peak =
+                line.and_then(|it| it.trim_end_matches("kB").trim().parse().ok()).unwrap_or(peak);
+            std::thread::sleep(std::time::Duration::from_millis(2));
+        }
+        assert!(child.wait().is_ok_and(|it| it.success()) && peak > 0, "{fields}");
+        peak
+    };
+    for fields in [
+        "nodes: 120, protocol: EagerMulticast",
+        "nodes: 330, protocol: EagerMulticast, links: Assumed(Reliable)",
+        "nodes: 1400, topology: ErdosRenyi(p: 0.1), protocol: PushGossip(fanout: 1), links: Assumed(Reliable)",
+    ] {
+        let (one, many): (u64, u64) = (peak_kib(fields, "1"), peak_kib(fields, "16"));
+        assert!(many < one + 3 * BUDGET_KIB, "{fields}: {one} KiB with 1 job, {many} KiB with 16");
+    }
+}
+
 fn sweep_rows(scenario: &str, jobs: &str) -> String {
     let dir = temp_dir();
     fs::write(dir.path().join("a.ron"), scenario).expect("writing the file should succeed");

@@ -1,7 +1,6 @@
 //! Parses the top level of a scenario.
 
 use super::field_spans::FieldSpans;
-use engine::sim::BYTES_PER_NODE;
 use kernel::time::SimDuration;
 
 use super::churn::check_activation_limit;
@@ -191,7 +190,7 @@ pub(super) fn parse_scenario(
 
 /// Rejects a cluster that would exceed the memory limit even if its nodes had no protocol state.
 fn check_memory_limit(f: &mut Fields<'_>, parsed: &Scenario, stop: SourceSpan) {
-    let required = u64::from(parsed.nodes) * BYTES_PER_NODE + parsed.overlay.memory_bytes();
+    let required = parsed.minimum_memory();
     let limit = parsed.stop.memory;
     if required > limit {
         let title =

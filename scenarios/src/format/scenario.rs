@@ -244,6 +244,11 @@ impl Scenario {
         can_reseed
     }
 
+    /// Returns the bytes that the overlay and the nodes need even without protocol state.
+    pub(crate) fn minimum_memory(&self) -> u64 {
+        u64::from(self.nodes) * engine::sim::BYTES_PER_NODE + self.overlay.memory_bytes()
+    }
+
     /// Returns the base name of the scenario and the name of the selected variant, if any.
     #[must_use]
     pub fn name_and_variant(&self) -> (&str, Option<&str>) {

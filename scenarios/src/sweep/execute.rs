@@ -3,7 +3,7 @@
 use std::ops::ControlFlow;
 use std::sync::{Arc, Condvar, Mutex, PoisonError};
 
-use super::plan::{Plan, PlannedRun};
+use super::plan::Plan;
 use super::row::RunRow;
 use crate::format::{RegistryEntry, Sources};
 use crate::pool::run_in_order;
@@ -30,31 +30,40 @@ pub fn execute(
     let budget = Budget::new(jobs.clamp(1, indices.len().max(1)) as u64);
     let budget = &budget;
     let worker = || {
-        // The runs of a point differ only in their seed, so reuse the resolved scenario.
-        let mut last: Option<(&PlannedRun, Replications)> = None;
-        let mut previous = None;
+        // The runs of a point differ only in their seed, so reuse the resolved scenario and the engine.
+        let (mut previous, mut cached) = (None, None::<Replications>);
         let (mut names, mut shares) = (Arc::default(), 1);
         move |job_index: u64| {
             let index =
                 usize::try_from(job_index).ok().and_then(|job_index| indices.get(job_index));
             let planned = &plan.runs[*index.expect("the job index should be in range")];
-            let same_point_and_variant = |other: &PlannedRun| {
-                (other.point, other.variant) == (planned.point, planned.variant)
-            };
-            if previous.replace(planned).is_some_and(|other| !same_point_and_variant(other)) {
-                shares = 1;
+            let point_and_variant = (planned.point, planned.variant);
+            if previous.replace(point_and_variant) != Some(point_and_variant) {
+                (cached, shares) = (None, budget.total.div_ceil(plan.concurrency_max(planned)));
             }
-            let cached = last.take().filter(|(other, _)| same_point_and_variant(other));
-            let mut replications = match cached.and_then(|(_, last)| last.with_seed(planned.seed)) {
-                Some(replications) => replications,
-                None => Replications::new(plan.scenario(sources, planned, registry)?),
-            };
-            let run = budget.run(&mut replications, &mut shares);
-            let row =
-                RunRow::from_run(planned, replications.scenario(), &run, plan.theory(planned));
-            // An idle engine keeps its memory.
-            last = (shares == 1).then_some((planned, replications));
-            Ok(row.share_names(&mut names))
+            loop {
+                // The reservation also covers the scenario, whose overlay can be larger than the nodes.
+                let _reservation = budget.reserve(shares);
+                let mut replications = match cached.take().and_then(|it| it.with_seed(planned.seed))
+                {
+                    Some(replications) => replications,
+                    None => Replications::new(plan.scenario(sources, planned, registry)?),
+                };
+                let row = budget.run_within(shares, &mut replications).map(|run| {
+                    RunRow::from_run(planned, replications.scenario(), &run, plan.theory(planned))
+                });
+                // A job without a reservation keeps at most one share.
+                if shares == 1 && row.is_some() {
+                    cached = Some(replications);
+                } else {
+                    drop(replications);
+                    allocator::release_free_memory();
+                }
+                match row {
+                    Some(row) => return Ok(row.share_names(&mut names)),
+                    None => shares = budget.total.min(2 * shares),
+                }
+            }
         }
     };
     run_in_order(indices.len() as u64, jobs, worker, |result| match result {
@@ -94,22 +103,16 @@ impl Budget {
         Reservation(self, shares)
     }
 
-    /// Executes a run within `shares`, and doubles them until the run fits or has the whole budget.
-    fn run(&self, replications: &mut Replications, shares: &mut u64) -> Run {
-        let limit = replications.scenario().stop.memory;
-        loop {
-            let _reservation = self.reserve(*shares);
-            let is_whole = *shares == self.total;
-            replications.scenario_mut().stop.memory =
-                if is_whole { limit } else { limit / self.total * *shares };
-            let run = replications.run();
-            replications.scenario_mut().stop.memory = limit;
-            if is_whole || !run.metrics.is_memory_limited {
-                return run;
-            }
-            *replications = Replications::new(replications.scenario().clone());
-            *shares = self.total.min(2 * *shares);
+    /// Executes a run within `shares`. Returns `None` if it needs more, unless it has the whole budget.
+    fn run_within(&self, shares: u64, replications: &mut Replications) -> Option<Run> {
+        if shares == self.total {
+            return Some(replications.run());
         }
+        let limit = replications.scenario().stop.memory;
+        replications.scenario_mut().stop.memory = limit / self.total * shares;
+        let run = replications.run();
+        replications.scenario_mut().stop.memory = limit;
+        (!run.metrics.is_memory_limited).then_some(run)
     }
 }
 

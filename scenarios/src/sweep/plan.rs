@@ -28,6 +28,9 @@ const RUNS_MAX: usize = 10_000_000;
 /// Maximum memory for the axis names and values of all points, in bytes.
 const GRID_BYTES_MAX: usize = 1 << 30;
 
+/// Peak memory of generating an overlay, as a multiple of its final size. The generators first build a petgraph graph.
+const OVERLAY_PEAK_FACTOR: u64 = 4;
+
 /// One run in a sweep plan.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PlannedRun {
@@ -61,6 +64,8 @@ pub struct Plan {
     measure: Vec<String>,
     extra_columns: Vec<(MetricExpr, MetricUnit)>,
     theory: Vec<Vec<(String, Option<f64>)>>,
+    /// For each point and variant, the number of its scenarios that fit in `stop.memory` at once.
+    concurrency_max: Vec<u64>,
 }
 
 /// An override that sets one axis to one value.
@@ -128,6 +133,7 @@ pub fn plan(
         measure: measured_metrics(&scenario),
         extra_columns: scenario.sweep.extra_columns.clone(),
         theory: Vec::new(),
+        concurrency_max: Vec::new(),
     };
     plan.expand_runs(sources, &scenario, &expressions, registry)?;
     Ok(plan)
@@ -365,6 +371,9 @@ impl Plan {
                     self.description.add_theory(theory);
                 }
                 self.theory.push(columns);
+                let to_generate = OVERLAY_PEAK_FACTOR * scenario.overlay.memory_bytes();
+                let required = scenario.minimum_memory().max(to_generate).max(1);
+                self.concurrency_max.push(scenario.stop.memory / required);
                 let mut substituted = scenario.tree();
                 substituted.set("params", RonValue::Map(Vec::new()));
                 inputs[point].write_bytes(substituted.to_line().as_bytes());
@@ -479,6 +488,11 @@ impl Plan {
     pub(super) fn theory(&self, run: &PlannedRun) -> &[(String, Option<f64>)] {
         let index = run.point * self.variants.len() + run.variant;
         self.theory.get(index).map_or(&[], Vec::as_slice)
+    }
+
+    /// Returns how many runs like this one fit in `stop.memory` at once if their nodes have no protocol state.
+    pub(super) fn concurrency_max(&self, run: &PlannedRun) -> u64 {
+        self.concurrency_max[run.point * self.variants.len() + run.variant].max(1)
     }
 
     /// Returns the axis values of a run as assignments such as `n=4`: first the parameters (for `-p`), then the fields
