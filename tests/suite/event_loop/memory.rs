@@ -56,6 +56,15 @@ fn initial_state_counts_toward_memory_limit() {
     assert_eq!((stop_reason, events), (StopReason::Memory, 0), "no node should have booted");
 }
 
+/// The measurements happen at the same events under every limit. A sweep relies on this when it gives a run a part of the limit.
+#[test]
+fn a_limit_only_decides_which_measurement_stops_the_run() {
+    let mut stops: Vec<u64> = (6..=20).map(|tenths| run(1, tenths * 100_000).1).collect();
+    stops.dedup();
+    assert!(stops.len() > 3, "{stops:?}");
+    assert!(stops.windows(2).all(|pair| pair[1] == pair[0] + pair[0] / 4), "{stops:?}");
+}
+
 #[test]
 fn state_growth_counts_toward_memory_limit() {
     let (stop_reason, events, _) = run(1, 1_000_000);

@@ -20,8 +20,13 @@ const BYTES_PER_TIMER: u64 = 32;
 const BYTES_PER_BACKLOG_ITEM: u64 = 32;
 
 /// Number of events before the first periodic measurement of the node and checker state sizes. The measurement is
-/// repeated whenever the event count has grown by 25%, or by 6% near the limit.
+/// repeated whenever the event count has grown by 25%, or by 6% above [`LARGE_STATE_BYTES`].
+///
+/// This schedule must not depend on the limit. Otherwise a run could fit a low limit and exceed a higher one.
 pub(super) const FIRST_MEMORY_CHECK: u64 = 1 << 15;
+
+/// State size above which measurements are more frequent, so that a run cannot overshoot its limit by much.
+const LARGE_STATE_BYTES: u64 = 256 << 20;
 
 /// Number of nodes plus messages up to which a run is assumed to fit in the CPU cache. Larger runs use prefetching.
 const PREFETCH_THRESHOLD: usize = 10_000;
@@ -243,9 +248,9 @@ impl AnyEngine<'_> {
             self.step.env.overlay.memory_bytes() + self.processes.len() as u64 * BYTES_PER_NODE;
         let nodes = self.state_bytes.saturating_sub(fixed).saturating_mul(BYTES_PER_HASHED_BYTE);
         self.state_bytes = nodes.saturating_add(fixed).saturating_add(self.cluster.checker_bytes());
-        let (events, is_near_limit) =
-            (self.event_log.last_event(), self.state_bytes > self.limits.max_memory / 2);
-        self.next_memory_check = events + events / if is_near_limit { 16 } else { 4 };
+        let (events, is_large) =
+            (self.event_log.last_event(), self.state_bytes > LARGE_STATE_BYTES);
+        self.next_memory_check = events + events / if is_large { 16 } else { 4 };
     }
 
     /// Estimates the total size of the node states from the first `built_count` nodes.
