@@ -251,19 +251,20 @@ fn jobs_share_the_memory_limit_without_changing_a_row() {
     }
 }
 
-/// Each run needs a large part of the budget: for its links, its messages in flight or its overlay.
+/// Each run needs a large part of the budget: for its links, its messages in flight, its payloads or its overlay.
 #[cfg(target_os = "linux")]
 #[test]
+#[expect(clippy::disallowed_methods, reason = "the test polls a real process")]
 fn more_jobs_do_not_multiply_the_resident_memory() {
     use std::process::Stdio;
 
     const BUDGET_KIB: u64 = 8 << 10;
     // A huge page for each thread would exceed this small budget. Child processes inherit the setting.
     rustix::thread::disable_transparent_huge_pages(true).expect("Linux should allow the setting");
-    let peak_kib = |fields: &str, jobs: &str| {
+    let peak_kib = |fields: &str, requests: &str, jobs: &str| {
         let dir = temp_dir();
         let scenario = format!(
-            r#"(name: "a", {fields}, network: (latency: Uniform(1ms, 5ms)), workload: (at: 1ms, node: 0, do: Multicast("x")),
+            r#"(name: "a", {fields}, network: (latency: Uniform(1ms, 5ms)), workload: ({requests}, node: 0, do: Multicast("x")),
                 stop: (memory: {BUDGET_KIB}KiB), sweep: (seeds: {jobs}))"#
         );
         fs::write(dir.path().join("a.ron"), scenario).expect("writing the file should succeed");
@@ -282,12 +283,20 @@ fn more_jobs_do_not_multiply_the_resident_memory() {
         assert!(child.wait().is_ok_and(|it| it.success()) && peak > 0, "{fields}");
         peak
     };
-    for fields in [
-        "nodes: 120, protocol: EagerMulticast",
-        "nodes: 330, protocol: EagerMulticast, links: Assumed(Reliable)",
-        "nodes: 1400, topology: ErdosRenyi(p: 0.1), protocol: PushGossip(fanout: 1), links: Assumed(Reliable)",
+    for (fields, requests) in [
+        ("nodes: 120, protocol: EagerMulticast", "at: 1ms"),
+        ("nodes: 330, protocol: EagerMulticast, links: Assumed(Reliable)", "at: 1ms"),
+        (
+            r#"nodes: 3, protocol: EagerMulticast, expect: "always no_creation""#,
+            "every: 9ms, count: 80, size: 50KiB",
+        ),
+        (
+            "nodes: 1400, topology: ErdosRenyi(p: 0.1), protocol: PushGossip(fanout: 1), links: Assumed(Reliable)",
+            "at: 1ms",
+        ),
     ] {
-        let (one, many): (u64, u64) = (peak_kib(fields, "1"), peak_kib(fields, "16"));
+        let (one, many): (u64, u64) =
+            (peak_kib(fields, requests, "1"), peak_kib(fields, requests, "16"));
         assert!(many < one + 3 * BUDGET_KIB, "{fields}: {one} KiB with 1 job, {many} KiB with 16");
     }
 }

@@ -249,6 +249,28 @@ impl Scenario {
         u64::from(self.nodes) * engine::sim::BYTES_PER_NODE + self.overlay.memory_bytes()
     }
 
+    /// Estimates the bytes that a run may allocate before the engine's measurements can stop it.
+    pub(crate) fn unmeasured_memory(&self) -> u64 {
+        let payloads = self.workload.iter().filter_map(|entry| {
+            Some(entry.size?.saturating_mul(super::checks::distinct_payloads(self, entry)))
+        });
+        let (nodes, overlay) = (u64::from(self.nodes), self.overlay.memory_bytes());
+        let file = match &self.topology {
+            TopologySpec::File { text, .. } => text.len() as u64,
+            _ => 0,
+        };
+        // A router keeps 4 bytes per pair of nodes, and 32 bytes per arc.
+        let pairs = nodes * nodes;
+        let arcs = if self.overlay.is_complete() { pairs } else { overlay / 4 };
+        let routes = match self.has_detours() {
+            true => pairs.saturating_add(arcs.saturating_mul(8)).saturating_mul(4),
+            false => 0,
+        };
+        // These factors are the measured peaks of generating a graph, parsing a file and copying payloads.
+        let parts = [self.minimum_memory(), routes, 3 * overlay, 16 * file];
+        payloads.map(|it| it.saturating_mul(3)).chain(parts).fold(0, u64::saturating_add)
+    }
+
     /// Returns the base name of the scenario and the name of the selected variant, if any.
     #[must_use]
     pub fn name_and_variant(&self) -> (&str, Option<&str>) {

@@ -3,9 +3,9 @@
 use std::ops::ControlFlow;
 use std::sync::{Arc, Condvar, Mutex, PoisonError};
 
-use super::plan::Plan;
+use super::plan::{Plan, PlannedRun};
 use super::row::RunRow;
-use crate::format::{RegistryEntry, Sources};
+use crate::format::{RegistryEntry, Scenario, Sources};
 use crate::pool::run_in_order;
 use crate::run::{Replications, Run};
 
@@ -28,7 +28,10 @@ pub fn execute(
 ) -> Result<(), String> {
     let mut outcome = Ok(());
     let budget = Budget::new(jobs.clamp(1, indices.len().max(1)) as u64);
-    let budget = &budget;
+    if budget.total > 1 {
+        allocator::limit_retained_memory(plan.smallest_memory_limit / budget.total);
+    }
+    let (budget, scenarios) = (&budget, &ScenarioCache::default());
     let worker = || {
         // The runs of a point differ only in their seed, so reuse the resolved scenario and the engine.
         let (mut previous, mut cached) = (None, None::<Replications>);
@@ -47,7 +50,9 @@ pub fn execute(
                 let mut replications = match cached.take().and_then(|it| it.with_seed(planned.seed))
                 {
                     Some(replications) => replications,
-                    None => Replications::new(plan.scenario(sources, planned, registry)?),
+                    None => Replications::new(
+                        scenarios.get(planned, || plan.scenario(sources, planned, registry))?,
+                    ),
                 };
                 let row = budget.run_within(shares, &mut replications).map(|run| {
                     RunRow::from_run(planned, replications.scenario(), &run, plan.theory(planned))
@@ -74,6 +79,33 @@ pub fn execute(
         }
     });
     outcome
+}
+
+/// The most recently resolved scenario, with its point and variant. A job drops its own copy after a large run, and parsing a
+/// topology file again can cost more than the run.
+#[derive(Default)]
+struct ScenarioCache(Mutex<Option<((usize, usize), Scenario)>>);
+
+impl ScenarioCache {
+    fn get(
+        &self,
+        run: &PlannedRun,
+        resolve: impl FnOnce() -> Result<Scenario, String>,
+    ) -> Result<Scenario, String> {
+        let key = (run.point, run.variant);
+        let lock = || self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let cached = lock().as_ref().filter(|it| it.0 == key).map(|it| it.1.clone());
+        if let Some(mut scenario) = cached
+            && scenario.reseed(run.seed)
+        {
+            return Ok(scenario);
+        }
+        let scenario = resolve()?;
+        if !scenario.topology.is_random() {
+            *lock() = Some((key, scenario.clone()));
+        }
+        Ok(scenario)
+    }
 }
 
 /// The memory of a sweep, divided into one share per job.

@@ -28,9 +28,6 @@ const RUNS_MAX: usize = 10_000_000;
 /// Maximum memory for the axis names and values of all points, in bytes.
 const GRID_BYTES_MAX: usize = 1 << 30;
 
-/// Peak memory of generating an overlay, as a multiple of its final size. The generators first build a petgraph graph.
-const OVERLAY_PEAK_FACTOR: u64 = 4;
-
 /// One run in a sweep plan.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PlannedRun {
@@ -64,8 +61,10 @@ pub struct Plan {
     measure: Vec<String>,
     extra_columns: Vec<(MetricExpr, MetricUnit)>,
     theory: Vec<Vec<(String, Option<f64>)>>,
-    /// For each point and variant, the number of its scenarios that fit in `stop.memory` at once.
+    /// One entry per point and variant.
     concurrency_max: Vec<u64>,
+    /// The smallest `stop.memory` of any run, in bytes.
+    pub(super) smallest_memory_limit: u64,
 }
 
 /// An override that sets one axis to one value.
@@ -134,6 +133,7 @@ pub fn plan(
         extra_columns: scenario.sweep.extra_columns.clone(),
         theory: Vec::new(),
         concurrency_max: Vec::new(),
+        smallest_memory_limit: u64::MAX,
     };
     plan.expand_runs(sources, &scenario, &expressions, registry)?;
     Ok(plan)
@@ -371,9 +371,9 @@ impl Plan {
                     self.description.add_theory(theory);
                 }
                 self.theory.push(columns);
-                let to_generate = OVERLAY_PEAK_FACTOR * scenario.overlay.memory_bytes();
-                let required = scenario.minimum_memory().max(to_generate).max(1);
-                self.concurrency_max.push(scenario.stop.memory / required);
+                let limit = scenario.stop.memory;
+                self.concurrency_max.push(limit / scenario.unmeasured_memory().max(1));
+                self.smallest_memory_limit = self.smallest_memory_limit.min(limit);
                 let mut substituted = scenario.tree();
                 substituted.set("params", RonValue::Map(Vec::new()));
                 inputs[point].write_bytes(substituted.to_line().as_bytes());
@@ -490,7 +490,7 @@ impl Plan {
         self.theory.get(index).map_or(&[], Vec::as_slice)
     }
 
-    /// Returns how many runs like this one fit in `stop.memory` at once if their nodes have no protocol state.
+    /// Returns how many runs like this one can execute concurrently before their [`Scenario::unmeasured_memory`] exceeds `stop.memory`.
     pub(super) fn concurrency_max(&self, run: &PlannedRun) -> u64 {
         self.concurrency_max[run.point * self.variants.len() + run.variant].max(1)
     }

@@ -1,22 +1,29 @@
-//! Returns freed memory to the operating system.
+//! Returns freed memory to the operating system. The functions do nothing unless the target uses glibc.
 //!
 //! glibc gives each thread an arena, and other threads cannot reuse the memory that is freed there. Threads that take turns with
 //! a large workload would therefore each keep its peak size resident.
 
-/// Returns the free pages of all arenas to the operating system. Does nothing unless the target uses glibc.
+/// Limits the free memory at the top of each arena to `bytes` for the rest of the process. [`release_free_memory`] skips that memory.
 ///
-/// The call locks each arena in turn, so use it only after freeing a large amount of memory. For the rest of the process, glibc also
-/// keeps at most 128 KiB at the top of an arena. See `malloc_trim(3)` and `mallopt(3)`.
-pub fn release_free_memory() {
-    #[cfg(all(target_os = "linux", target_env = "gnu"))]
-    {
-        // `malloc_trim` skips the top of a thread's arena. `free` trims it above a threshold, which glibc raises to as much as
-        // 64 MiB unless the program sets it.
-        const TRIM_THRESHOLD: libc::c_int = 128 << 10;
-        // SAFETY: The calls have no pointer arguments, take the allocator's locks, and do not affect live allocations.
+/// glibc's own limit grows to 64 MiB, so larger values are ignored. Smaller ones also fix the size above which glibc maps an
+/// allocation separately. Call this function before starting the threads. See `mallopt(3)`.
+pub fn limit_retained_memory(bytes: u64) {
+    if bytes < 64 << 20 {
+        // SAFETY: The call has no pointer arguments. It sets parameters that `free` also adjusts without a lock.
+        #[cfg(all(target_os = "linux", target_env = "gnu"))]
         unsafe {
-            libc::mallopt(libc::M_TRIM_THRESHOLD, TRIM_THRESHOLD);
-            libc::malloc_trim(0);
+            libc::mallopt(libc::M_TRIM_THRESHOLD, bytes as libc::c_int);
         }
+    }
+}
+
+/// Returns the free pages of all arenas to the operating system.
+///
+/// The call locks each arena in turn, so use it only after freeing a large amount of memory. See `malloc_trim(3)`.
+pub fn release_free_memory() {
+    // SAFETY: The call is thread-safe, has no pointer arguments and does not affect live allocations.
+    #[cfg(all(target_os = "linux", target_env = "gnu"))]
+    unsafe {
+        libc::malloc_trim(0);
     }
 }
