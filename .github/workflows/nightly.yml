@@ -23,9 +23,14 @@ jobs:
         include:
           - { name: Slow tests, script: slow }
           - { name: Published results at full scale, script: release published }
+          - { name: Third-party crates, script: release examples }
+          - { name: Fingerprints on aarch64, script: aarch64 }
+          - { name: Playground, script: release playground }
+          - { name: Shipped binaries, script: package }
     steps:
       - uses: actions/checkout@v5
       - run: rustup update stable --no-self-update
+      - uses: mamba-org/setup-micromamba@v2
       - run: .ci/${{ matrix.script }}
 
   soak:
