@@ -291,6 +291,10 @@ fn more_jobs_do_not_multiply_the_resident_memory() {
             "every: 9ms, count: 80, size: 50KiB",
         ),
         (
+            r#"nodes: 3, protocol: EagerMulticast, expect: "always no_creation""#,
+            "every: Uniform(8ms, 10ms), until: 720ms, size: 50KiB",
+        ),
+        (
             "nodes: 1400, topology: ErdosRenyi(p: 0.1), protocol: PushGossip(fanout: 1), links: Assumed(Reliable)",
             "at: 1ms",
         ),

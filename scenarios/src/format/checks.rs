@@ -33,8 +33,8 @@ pub(super) fn check_mtu(f: &mut Fields<'_>, scenario: &Scenario) {
     }
 }
 
-/// Estimates the number of distinct payloads of a workload entry.
-pub(super) fn distinct_payloads(scenario: &Scenario, entry: &WorkloadEntry) -> u64 {
+/// Estimates the number of distinct payloads of a workload entry. Returns `None` if only a run can determine it.
+pub(super) fn distinct_payloads(scenario: &Scenario, entry: &WorkloadEntry) -> Option<u64> {
     match &entry.schedule {
         RequestSchedule::Repeated { every, from, until, count, .. } if entry.is_numbered => {
             let end = until.unwrap_or(scenario.stop.at).min(scenario.stop.at);
@@ -47,9 +47,9 @@ pub(super) fn distinct_payloads(scenario: &Scenario, entry: &WorkloadEntry) -> u
                 RequestInterval::Poisson(mean) => Some(periods(mean)),
                 RequestInterval::Random(_) | RequestInterval::ClosedLoop { .. } => None,
             };
-            by_time.into_iter().chain(count.map(|it| it.saturating_mul(nodes))).min().unwrap_or(1)
+            by_time.into_iter().chain(count.map(|it| it.saturating_mul(nodes))).min()
         }
-        _ => 1,
+        _ => Some(1),
     }
 }
 
@@ -58,7 +58,7 @@ pub(super) fn check_payload_memory(f: &mut Fields<'_>, scenario: &Scenario) {
     let mut total = 0_u64;
     for entry in &scenario.workload {
         let Some(size) = entry.size else { continue };
-        let payloads = distinct_payloads(scenario, entry);
+        let payloads = distinct_payloads(scenario, entry).unwrap_or(1);
         total = total.saturating_add(payloads.saturating_mul(size));
         if total > scenario.stop.memory {
             let title = format!(

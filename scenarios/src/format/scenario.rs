@@ -7,7 +7,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use super::field_spans::FieldSpans;
-use engine::sim::{DEFAULT_MTU, Interleaving};
+use engine::sim::{BYTES_PER_NODE, DEFAULT_MTU, FIRST_MEMORY_CHECK, Interleaving};
 use kernel::id::NodeId;
 use kernel::overlay::Overlay;
 use kernel::property::Metric;
@@ -246,13 +246,15 @@ impl Scenario {
 
     /// Returns the bytes that the overlay and the nodes need even without protocol state.
     pub(crate) fn minimum_memory(&self) -> u64 {
-        u64::from(self.nodes) * engine::sim::BYTES_PER_NODE + self.overlay.memory_bytes()
+        u64::from(self.nodes) * BYTES_PER_NODE + self.overlay.memory_bytes()
     }
 
     /// Estimates the bytes that a run may allocate before the engine's measurements can stop it.
     pub(crate) fn unmeasured_memory(&self) -> u64 {
         let payloads = self.workload.iter().filter_map(|entry| {
-            Some(entry.size?.saturating_mul(super::checks::distinct_payloads(self, entry)))
+            // If the number is unknown, assume one payload per event until the first measurement.
+            let (size, count) = (entry.size?, super::checks::distinct_payloads(self, entry));
+            Some(size.saturating_mul(count.unwrap_or(FIRST_MEMORY_CHECK)))
         });
         let (nodes, overlay) = (u64::from(self.nodes), self.overlay.memory_bytes());
         let file = match &self.topology {

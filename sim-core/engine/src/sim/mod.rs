@@ -115,6 +115,7 @@ pub use outcome::{
 };
 pub use ramp::Ramp;
 pub use real_time::{BootState, InputError, InstanceConfig, Output, Packet};
+pub use run::FIRST_MEMORY_CHECK;
 pub use schedule::queue::{EventQueue, QueueEntry};
 pub use setup::{Interarrival, Job, Limits, Repeat, Setup};
 pub use simulation::Sim;

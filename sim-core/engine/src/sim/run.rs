@@ -20,10 +20,10 @@ const BYTES_PER_TIMER: u64 = 32;
 const BYTES_PER_BACKLOG_ITEM: u64 = 32;
 
 /// Number of events before the first periodic measurement of the node and checker state sizes. The measurement is
-/// repeated whenever the event count has grown by 25%, or by 6% above [`LARGE_STATE_BYTES`].
+/// repeated whenever the event count has grown by 25%, or by 6% above 256 MiB.
 ///
 /// This schedule must not depend on the limit. Otherwise a run could fit a low limit and exceed a higher one.
-pub(super) const FIRST_MEMORY_CHECK: u64 = 1 << 15;
+pub const FIRST_MEMORY_CHECK: u64 = 1 << 15;
 
 /// State size above which measurements are more frequent, so that a run cannot overshoot its limit by much.
 const LARGE_STATE_BYTES: u64 = 256 << 20;
