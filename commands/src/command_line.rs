@@ -72,8 +72,8 @@ struct Cli {
     /// Suppress notes and progress on standard error
     #[arg(short, long, global = true, display_order = 901)]
     quiet: bool,
-    /// Allow a saved run, a recording or a bundle to start its external program
-    #[arg(long, global = true, hide = true)]
+    /// Allow a saved run, a recording or a bundle to start its program
+    #[arg(long, global = true, display_order = 902)]
     allow_programs: bool,
 }
 

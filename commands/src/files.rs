@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use scenarios::format::{FAILURES_EXTENSION, Trust, closest_match};
 use scenarios::library::LibraryFile;
 use scenarios::registry::Registry;
-use scenarios::storage::bundle::MANIFEST_FILE;
+use scenarios::storage::bundle::{MANIFEST_FILE, is_bundle, unpack};
 use scenarios::storage::run_directory::RESOLVED;
 
 use crate::error::Error;
@@ -17,44 +17,115 @@ use crate::exit::Exit;
 /// Maximum size of a scenario file.
 const MAX_FILE_SIZE: u64 = 64 << 20;
 
+/// The kind of a path on the command line.
+///
+/// The user consents to a program by naming a scenario. The content of a file therefore never
+/// affects its kind: a scenario that is named `bug.zip` is a damaged bundle.
+#[derive(Clone, Copy, Debug)]
+enum Input<'r> {
+    /// `-`.
+    StandardInput,
+    /// The name of a built-in scenario, if no file has that name.
+    BuiltIn(&'r LibraryFile),
+    /// A `.ron` file.
+    Scenario,
+    /// A directory, which may contain scenarios or results.
+    Directory,
+    /// A `.zip` file.
+    Bundle,
+    /// Any other file, such as a trace or a recording.
+    Other,
+}
+
+impl<'r> Input<'r> {
+    fn classify(registry: &'r Registry, path: &Path) -> Input<'r> {
+        if path.as_os_str() == "-" {
+            Input::StandardInput
+        } else if is_bundle(path) {
+            Input::Bundle
+        } else if path.is_dir() {
+            Input::Directory
+        } else if !path.exists()
+            && let Some(file) = find_in_library(registry, path)
+        {
+            Input::BuiltIn(file)
+        } else if path.extension().is_some_and(|it| it == "ron") {
+            Input::Scenario
+        } else {
+            Input::Other
+        }
+    }
+}
+
 /// A scenario that a command is about to read.
 #[derive(Clone, Debug)]
 pub struct ScenarioFile {
     pub path: PathBuf,
     pub trust: Trust,
+    /// The bundle from which the file was unpacked.
+    pub bundle: Option<PathBuf>,
 }
 
 impl ScenarioFile {
-    /// Returns the file or built-in scenario that the user named. The scenarios that belong to a run, a
-    /// bundle or a sweep have the trust `received`.
-    pub fn named(registry: &Registry, received: Trust, path: &Path) -> ScenarioFile {
-        let library_file = find_in_library(registry, path).filter(|_| !path.exists());
-        let holds_results =
-            |dir: &Path| [MANIFEST_FILE, "sweep.json"].iter().any(|it| dir.join(it).exists());
-        let is_result = path.ends_with(RESOLVED)
-            || dunce::canonicalize(path).is_ok_and(|it| it.ancestors().any(holds_results));
-        ScenarioFile {
-            path: library_file.map_or_else(|| path.to_owned(), |file| file.path.into()),
-            trust: if is_result { received } else { Trust::NamedByUser },
-        }
+    /// Resolves a path on the command line. A bundle is unpacked below `runs_dir`. Everything but
+    /// the user's own scenarios has the trust `received`.
+    ///
+    /// # Errors
+    /// Fails for a bundle if it is damaged, or if the command has no `runs_dir`.
+    pub fn named(
+        registry: &Registry,
+        received: Trust,
+        runs_dir: Option<&Path>,
+        path: &Path,
+    ) -> Result<ScenarioFile, Error> {
+        let (path, trust) = match Input::classify(registry, path) {
+            Input::Bundle => return ScenarioFile::unpack(received, runs_dir, path),
+            Input::BuiltIn(file) => (Path::new(file.path), Trust::NamedByUser),
+            Input::Other => (path, received),
+            Input::Scenario | Input::Directory if is_part_of_results(path) => (path, received),
+            Input::Scenario | Input::Directory | Input::StandardInput => (path, Trust::NamedByUser),
+        };
+        Ok(ScenarioFile { path: path.to_owned(), trust, bundle: None })
+    }
+
+    fn unpack(trust: Trust, runs_dir: Option<&Path>, bundle: &Path) -> Result<ScenarioFile, Error> {
+        let Some(runs_dir) = runs_dir else {
+            return Err(Error::usage(format!(
+                "{}: this command does not read bundles; extract the archive, and pass its \
+                 {RESOLVED}",
+                bundle.display()
+            )));
+        };
+        let path = unpack(runs_dir, bundle).map_err(Error::read)?.join(RESOLVED).to_path_buf();
+        Ok(ScenarioFile { path, trust, bundle: Some(bundle.to_owned()) })
     }
 }
 
-/// Expands `paths` to scenario files. Directories are searched recursively in name order, library names are resolved,
-/// and duplicates are removed. The files that are found among the outputs of Stormglass have the trust `received`.
+/// Returns whether a path is the scenario of a run, or is inside a sweep or an unpacked bundle.
+fn is_part_of_results(path: &Path) -> bool {
+    let holds_results =
+        |dir: &Path| [MANIFEST_FILE, "sweep.json"].iter().any(|it| dir.join(it).exists());
+    path.ends_with(RESOLVED)
+        || dunce::canonicalize(path).is_ok_and(|it| it.ancestors().any(holds_results))
+}
+
+/// Resolves each of `paths` with [`ScenarioFile::named`], and removes duplicates. Directories are
+/// searched recursively in name order. The files that are found among the outputs of Stormglass
+/// have the trust `received`.
 ///
 /// # Errors
-/// Fails if a directory cannot be read.
+/// Fails if a directory or a bundle cannot be read.
 pub fn find_scenario_files(
     registry: &Registry,
     received: Trust,
+    runs_dir: Option<&Path>,
     paths: &[PathBuf],
 ) -> Result<Vec<ScenarioFile>, Error> {
     let mut files = Vec::new();
     for path in paths {
-        let named = ScenarioFile::named(registry, received, path);
-        if path.is_dir() {
-            collect_scenario_files(path, named.trust, received, &mut files)?;
+        let named = ScenarioFile::named(registry, received, runs_dir, path)?;
+        if named.path.is_dir() {
+            collect_scenario_files(&named.path, named.trust, received, &mut files)?;
         } else {
             files.push(named);
         }
@@ -72,10 +143,7 @@ pub fn find_in_library<'a>(registry: &'a Registry, path: &Path) -> Option<&'a Li
 
 /// Returns whether an argument names a scenario file or a built-in scenario, and not saved results.
 pub fn is_scenario(registry: &Registry, name: &str) -> bool {
-    let path = Path::new(name);
-    !path.is_dir()
-        && (path.extension().is_some_and(|it| it == "ron")
-            || !path.exists() && find_in_library(registry, path).is_some())
+    matches!(Input::classify(registry, Path::new(name)), Input::Scenario | Input::BuiltIn(_))
 }
 
 /// Returns the message for paths that contain no scenario.
@@ -136,7 +204,7 @@ fn collect_scenario_files(
             }
             collect_scenario_files(&path, trust, received, files)?;
         } else if path.extension().is_some_and(|extension| extension == "ron") {
-            files.push(ScenarioFile { path, trust });
+            files.push(ScenarioFile { path, trust, bundle: None });
         }
     }
     Ok(())

@@ -111,7 +111,7 @@ pub fn plan_runs_in_ci(
     let (mut planned, mut errors) = (Vec::new(), Vec::new());
     let overrides = register_overrides(&mut sources, override_args);
     let (mut reported, mut needs_consent) = (Vec::new(), None);
-    for ScenarioFile { path, trust } in files {
+    for ScenarioFile { path, trust, .. } in files {
         let text = match files::read_scenario(registry, path) {
             Ok(text) => text,
             Err(error) if error.exit == Exit::Usage => {
@@ -255,7 +255,7 @@ pub fn plan_node(
     file: &Path,
     override_args: &OverrideArgs,
 ) -> Result<PlannedRun, Error> {
-    let files = files::find_scenario_files(registry, received, &[file.to_owned()])?;
+    let files = files::find_scenario_files(registry, received, None, &[file.to_owned()])?;
     let (_, planned) = plan_runs(out, registry, &files, override_args)?;
     match <[PlannedRun; 1]>::try_from(planned) {
         Ok([planned]) => Ok(planned),

@@ -12,7 +12,7 @@ use tempfile::TempDir;
 use crate::common::{copy_dir, run_combined, temp_dir};
 
 /// Commands that read the run, sweep, recording or bundle `@`.
-const READERS: [&str; 23] = [
+const READERS: [&str; 24] = [
     "view @",
     "view @ @",
     "explain @",
@@ -29,6 +29,7 @@ const READERS: [&str; 23] = [
     "merge @",
     "check --shrink @",
     "check @ --seeds 1",
+    "explore @",
     "explore --from @#1",
     "run @",
     "sweep @ -s nodes=1",
@@ -195,6 +196,9 @@ fn a_received_program_starts_only_with_consent() {
         "check --shrink run",
         "plot run --over-time messages",
         "run run.zip",
+        "check run.zip --seeds 1",
+        "sweep run.zip -s nodes=3 --seeds 1",
+        "udp run run.zip",
         "run shard",
         "explain run.zip",
         "udp replay run.zip",
@@ -211,6 +215,35 @@ fn a_received_program_starts_only_with_consent() {
         let (output, _) = project.run(&format!("{command} --allow-programs"));
         assert!(project.has_started("STARTED"), "{command}\n{output}");
     }
+}
+
+/// The name of an input, and never its content, determines whether the user has consented.
+#[test]
+fn a_scenario_under_another_name_starts_no_program() {
+    let project = Project::new();
+    let text = scenario(&project.program("STARTED"));
+    for path in [
+        "bug.zip",
+        "other.ZIP",
+        "bug.ron.zip",
+        "bug.zip.1",
+        "n0.recording",
+        "trace.bin",
+        "latest",
+        "eager",
+        "directory.zip/s.ron",
+    ] {
+        project.write(path, &text);
+        let name = path.split('/').next().unwrap();
+        for command in READERS.map(|it| it.replace('@', name)) {
+            let (output, code) = project.run(&command);
+            assert!(!project.has_started("STARTED"), "{command}");
+            assert!(!matches!(code, None | Some(5 | 70)), "{command}\n{output}");
+        }
+    }
+    project.run("run eager --allow-programs");
+    assert!(project.has_started("STARTED"));
+    project.expect("check --help", 0, "--allow-programs");
 }
 
 #[test]

@@ -130,11 +130,14 @@ pub fn explore_into(
         (Some((run, _)), _) => {
             let (_, path) = run_directory::read(&args.runs_dir, run, run_directory::RESOLVED)
                 .map_err(Error::read)?;
-            (path.clone(), vec![ScenarioFile { path, trust: received }])
+            (path.clone(), vec![ScenarioFile { path, trust: received, bundle: None }])
         }
         (None, file) => {
             let file = file.clone().unwrap_or_default();
-            (file.clone(), files::find_scenario_files(registry, received, &[file])?)
+            (
+                file.clone(),
+                files::find_scenario_files(registry, received, Some(&args.runs_dir), &[file])?,
+            )
         }
     };
     let overrides = OverrideArgs { no_expect_violation: true, ..args.overrides.clone() };

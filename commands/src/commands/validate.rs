@@ -46,7 +46,7 @@ pub fn validate(
     received: Trust,
     args: &ValidateArgs,
 ) -> Result<Exit, Error> {
-    let paths = files::find_scenario_files(registry, Trust::Received, &args.files)?;
+    let paths = files::find_scenario_files(registry, Trust::Received, None, &args.files)?;
     if paths.is_empty() {
         return Err(files::nothing_to_check(&args.files));
     }

@@ -161,14 +161,3 @@ pub fn rerun_fingerprint(
     let options = RunOptions::default();
     Ok(Some(format_fingerprint(evaluate(&scenario, options).fingerprint)))
 }
-
-/// Unpacks each bundle in `files` below `root`. Returns `files` with each bundle replaced by its scenario file.
-pub fn unpack_scenarios(root: &Path, files: &[PathBuf]) -> Result<Vec<PathBuf>, Error> {
-    let scenario = |file: &PathBuf| match is_bundle(file) {
-        true => {
-            Ok(unpack(root, file).map_err(Error::read)?.join(run_directory::RESOLVED).to_path_buf())
-        }
-        false => Ok(file.clone()),
-    };
-    files.iter().map(scenario).collect()
-}

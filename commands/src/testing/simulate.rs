@@ -109,7 +109,7 @@ pub(crate) fn run_script(
     seeds: &mut dyn Iterator<Item = u64>,
     script: &mut (dyn FnMut(&mut Session) + Send),
 ) -> Result<Exit, Error> {
-    let file = ScenarioFile::named(registry, Trust::Received, &source.path);
+    let file = ScenarioFile::named(registry, Trust::Received, None, &source.path)?;
     let (sources, planned) = plan_runs(out, registry, &[file], &source.overrides)?;
     let [base] = &planned[..] else {
         return Err(Error::usage("`simulate` needs exactly one scenario"));

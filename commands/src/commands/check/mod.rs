@@ -71,7 +71,7 @@ pub fn search(
     received: Trust,
     args: &CheckArgs,
 ) -> Result<SearchResults, Error> {
-    let found = files::find_scenario_files(registry, received, &args.files)?;
+    let found = files::find_scenario_files(registry, received, Some(&args.runs), &args.files)?;
     let (sources, planned) = plan_runs_in_ci(out, registry, &found, &args.overriding, &args.ci)?;
     if planned.is_empty() {
         return Err(files::nothing_to_check(&args.files));

@@ -21,7 +21,6 @@ use crate::output::console::Console;
 use crate::output::terminal::StandardStreams;
 use crate::plan::{plan_runs, plan_runs_in_ci};
 use crate::runner::{RunnerArgs, run_all, run_options};
-use crate::saved::bundle::unpack_scenarios;
 use crate::shell::{program_name, shell_quote};
 use seeds::{SeedSearchResult, Seeds, find_failing_seed};
 
@@ -55,18 +54,19 @@ pub fn run(
     received: Trust,
     args: &RunArgs,
 ) -> Result<Exit, Error> {
-    let files = unpack_scenarios(&args.runner.runs_dir, &args.files)?;
-    let found = files::find_scenario_files(registry, received, &files)?;
+    let found =
+        files::find_scenario_files(registry, received, Some(&args.runner.runs_dir), &args.files)?;
     let (mut sources, mut planned) =
         plan_runs_in_ci(out, registry, &found, &args.overrides, &args.runner.ci)?;
     if args.overrides == OverrideArgs::default() {
-        let bundles = args.files.iter().zip(&files).filter(|(zip, file)| zip != file);
-        for (zip, file) in bundles {
-            let name = file.display().to_string();
+        for file in &found {
+            let Some(bundle) = &file.bundle else { continue };
+            let command =
+                format!("{} run {}", program_name(), shell_quote(&bundle.to_string_lossy()));
+            let name = file.path.display().to_string();
             for planned_run in planned.iter_mut().filter(|planned_run| planned_run.file == name) {
-                planned_run.reproduce_command =
-                    Some(format!("{} run {}", program_name(), shell_quote(&zip.to_string_lossy())));
-                planned_run.bundle_dir = file.parent().map(Path::to_owned);
+                planned_run.reproduce_command = Some(command.clone());
+                planned_run.bundle_dir = file.path.parent().map(Path::to_owned);
             }
         }
     }
@@ -120,8 +120,8 @@ pub fn run_for_inspection(
     runs_dir: &Path,
     file: &Path,
 ) -> Result<PathBuf, Error> {
-    let (file, overrides) =
-        (files::ScenarioFile::named(registry, received, file), OverrideArgs::default());
+    let file = files::ScenarioFile::named(registry, received, Some(runs_dir), file)?;
+    let overrides = OverrideArgs::default();
     let (sources, mut planned) = plan_runs(out, registry, &[file], &overrides)?;
     let scenario = &mut planned[0].scenario;
     if matches!(scenario.trace, TraceLevel::Off | TraceLevel::Summary) {

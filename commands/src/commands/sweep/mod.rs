@@ -162,7 +162,7 @@ pub fn sweep_for_chart(
         let (_, planned) = plan::plan_runs(
             Console::new(ColorChoice::Never, true),
             registry,
-            &[ScenarioFile::named(registry, received, file)],
+            &[ScenarioFile::named(registry, received, Some(runs_dir), file)?],
             &OverrideArgs::default(),
         )?;
         let scenario = &planned[0].scenario;
@@ -222,11 +222,10 @@ impl<'a> Sweep<'a> {
     ) -> Result<Sweep<'a>, Error> {
         let shard = resolve_shard(args.shard.as_deref(), args.shards)?;
         check_set_and_varied(args)?;
-        let text = files::read_scenario(registry, path)?;
+        let location = ScenarioFile::named(registry, received, Some(&args.runs_dir), path)?;
+        let text = files::read_scenario(registry, &location.path)?;
         let mut sources = registry.sources();
         let mut overrides = plan::register_overrides(&mut sources, &args.overrides);
-        // The data files of a built-in scenario are relative to its path in the library.
-        let location = ScenarioFile::named(registry, received, path);
         let file =
             sources.add_with_trust(location.path.display().to_string(), text, location.trust);
         let axes = args.sweep.iter().map(|axis| sources.add("-s", axis.as_str()));

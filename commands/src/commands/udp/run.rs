@@ -80,7 +80,7 @@ pub fn run(
     received: Trust,
     args: &UdpRunArgs,
 ) -> Result<Exit, Error> {
-    let found = files::find_scenario_files(registry, received, &args.files)?;
+    let found = files::find_scenario_files(registry, received, Some(&args.runs_dir), &args.files)?;
     let (sources, planned) = plan::plan_runs(out, registry, &found, &args.overrides)?;
     let has_scenarios = !planned.is_empty();
     let mut selected = Vec::new();

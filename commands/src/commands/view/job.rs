@@ -100,7 +100,7 @@ pub fn execute(
     if let Some(file) = file
         && let Ok(text) = read_scenario(registry, file)
     {
-        let trust = ScenarioFile::named(registry, received, file).trust;
+        let trust = ScenarioFile::named(registry, received, None, file)?.trust;
         backend.open(&file.to_string_lossy(), &text, trust);
     }
     backend.handle(request.as_bytes());

@@ -47,7 +47,9 @@ pub fn serve(
     file: Option<&Path>,
     open: bool,
 ) -> Result<Exit, Error> {
-    if let Some(file) = file {
+    let file = file.map(|it| ScenarioFile::named(registry, received, None, it)).transpose()?;
+    let file = file.map(|it| it.path);
+    if let Some(file) = &file {
         if file.is_dir() || file == Path::new("-") {
             return Err(Error::usage(
                 "`--live` takes one scenario file or the name of a built-in scenario",
@@ -55,7 +57,6 @@ pub fn serve(
         }
         read_scenario(registry, file)?;
     }
-    let file = file.map(|it| ScenarioFile::named(registry, received, it).path);
     let server = LiveServer::start(registry, received, file).map_err(Error::io)?;
     let url = format!("http://{}/{}/", server.address, server.token);
     out.print(format_args!("{url}\n"));

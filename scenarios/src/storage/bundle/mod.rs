@@ -154,10 +154,10 @@ fn read(path: &Path) -> io::Result<Vec<u8>> {
     fs::read(path).map_err(|error| error_with_path(path, &error))
 }
 
-/// Returns whether `path` is a bundle rather than a directory, trace or scenario.
+/// Returns whether `path` exists and has the name of a bundle, whatever it contains.
 #[must_use]
 pub fn is_bundle(path: &Path) -> bool {
-    path.extension().is_some_and(|extension| extension == "zip") && path.is_file()
+    path.extension().is_some_and(|extension| extension.eq_ignore_ascii_case("zip")) && path.exists()
 }
 
 /// Extracts the bundle at `path` into a directory under `root`, and returns that directory. The same bundle always maps
