@@ -151,6 +151,8 @@ pub enum LoadBalancing {
     Failover,
     /// The same server for each key, by consistent hashing.
     ByKey,
+    /// A random server, which is used for all calls until this time has passed.
+    Dns(SimDuration),
 }
 
 impl CallPolicy {

@@ -22,7 +22,8 @@ impl Edge {
     ) -> NodeId {
         let hosts = &call.parameters.hosts;
         let (first, count) = (hosts.nodes.start, hosts.count());
-        if count == 1 {
+        // A DNS record outlives a change in the number of hosts.
+        if count == 1 && !matches!(strategy, LoadBalancing::Dns(_)) {
             return NodeId(first);
         }
         let load = |offset: &u32| {
@@ -39,11 +40,19 @@ impl Edge {
             let tried = tried.filter(|_| route.avoids_tried);
             (hosts.draining == Some(host), is_open, tried)
         };
+        // A cached DNS record is used even if its host has left the rotation, but not if the host is known to fail.
+        let record = self.records.get(&first).filter(|(_, expires)| now < *expires);
+        if let Some((host, _)) = record
+            && matches!(penalty(&(host.0 - first)), (_, false, None))
+        {
+            return *host;
+        }
+        let has_record = record.is_some();
         let preferred = match strategy {
             LoadBalancing::PickFirst | LoadBalancing::Failover => 0,
             LoadBalancing::RoundRobin | LoadBalancing::Leader => self.cursor % count,
             LoadBalancing::ByKey => consistent_hash(hash_key(hosts.key, "replica"), count),
-            LoadBalancing::Random => fx.pick("server", count),
+            LoadBalancing::Random | LoadBalancing::Dns(_) => fx.pick("server", count),
             LoadBalancing::LeastRequest(choices) if choices >= count => {
                 let start = fx.pick("server", count);
                 let all = (start..start + count).map(|offset| offset % count);
@@ -62,17 +71,22 @@ impl Edge {
             let best: Vec<u32> = all.filter(|it| Some(penalty(it)) == lowest).collect();
             offset = match strategy {
                 LoadBalancing::LeastRequest(_) => best.into_iter().min_by_key(load).unwrap_or(0),
-                LoadBalancing::Random if best.len() > 1 => {
+                LoadBalancing::Random | LoadBalancing::Dns(_) if best.len() > 1 => {
                     best[fx.pick("server", u32::try_from(best.len()).unwrap_or(1)) as usize]
                 }
                 _ => best[0],
             };
         }
 
-        if strategy == LoadBalancing::RoundRobin {
-            self.cursor = offset + 1;
+        let host = NodeId(first + offset);
+        match strategy {
+            LoadBalancing::RoundRobin => self.cursor = offset + 1,
+            LoadBalancing::Dns(ttl) if !has_record => {
+                _ = self.records.insert(first, (host, now.after(ttl)))
+            }
+            _ => (),
         }
-        NodeId(first + offset)
+        host
     }
 
     /// Returns the presumed leader.

@@ -50,8 +50,11 @@ pub(crate) struct CompletedCall<Q, R> {
     /// Sequence number of the call at this caller.
     pub number: u32,
     pub call: NewCall<Q>,
+    /// The outcome, before any fallback.
     pub outcome: CallOutcome<R>,
     pub error: Option<ErrorCause>,
+    /// Whether a `Fallback` policy handled the error.
+    pub has_fallback: bool,
     /// Number of attempts, including retries and hedged requests.
     pub attempts: u32,
     /// The host of the last attempt.
@@ -144,6 +147,7 @@ pub(super) enum State {
     Leader {
         redirects: u32,
     },
+    Fallback,
     /// The call waits for a connection pool.
     Waiting {
         pool: usize,
@@ -180,6 +184,8 @@ pub(super) enum AttemptState {
 pub(super) enum Response<R> {
     Success(R),
     Error(ErrorCause),
+    /// A `Fallback` policy handled this error.
+    Fallback(ErrorCause),
     /// The host is not the leader, and named another one.
     Redirect,
 }

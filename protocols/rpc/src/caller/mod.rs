@@ -47,6 +47,8 @@ pub(crate) struct Edge {
     in_flight: BTreeMap<Scope, u32>,
     /// Offset of the next host in round-robin order, or of the presumed leader.
     cursor: u32,
+    /// The cached DNS record of each range of hosts, and its expiration time.
+    records: BTreeMap<u32, (NodeId, LocalTime)>,
 }
 
 impl Edge {
@@ -68,6 +70,7 @@ impl Edge {
             breakers: BTreeMap::new(),
             in_flight: BTreeMap::new(),
             cursor: 0,
+            records: BTreeMap::new(),
         }
     }
 
@@ -328,11 +331,12 @@ impl<S: Service> Caller<S> {
         response: Response<S::Reply>,
         fx: &mut impl Effects<P>,
     ) {
+        let has_fallback = matches!(response, Response::Fallback(_));
         let links_duplicate = self.edges[call.parameters.edge].links_duplicate;
         let failure = |cause| (call.failure(cause, links_duplicate), Some(cause));
         let (outcome, error) = match response {
             Response::Success(reply) => (CallOutcome::Success(reply), None),
-            Response::Error(cause) => failure(cause),
+            Response::Error(cause) | Response::Fallback(cause) => failure(cause),
             Response::Redirect => failure(ErrorCause::Rejected),
         };
         if call.was_retried && error.is_none() {
@@ -347,6 +351,7 @@ impl<S: Service> Caller<S> {
             call: call.parameters,
             outcome,
             error,
+            has_fallback,
             attempts: u32::try_from(call.attempts.len()).unwrap_or(u32::MAX),
             host: call.attempts.last().map(|attempt| attempt.host),
             timing: call.timing,

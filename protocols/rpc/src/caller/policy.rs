@@ -49,6 +49,8 @@ pub(crate) enum Policy {
         #[setting(range = 1..=MAX_COUNT)]
         calls: u32,
     },
+    /// Replaces an error with an empty, successful response.
+    Fallback,
     /// Selects a host. Before `Pool`, it balances requests. After `Pool`, it balances only new connections.
     Balance {
         /// Load balancing strategy.
@@ -144,6 +146,11 @@ enum Strategy {
     ByKey,
     /// The first host. The others are backups.
     First,
+    /// A random host, which is used for all calls until the DNS record expires.
+    Dns {
+        /// Time to live of the record.
+        ttl: SimDuration,
+    },
 }
 
 impl From<Strategy> for LoadBalancing {
@@ -154,6 +161,7 @@ impl From<Strategy> for LoadBalancing {
             Strategy::Least { of } => LoadBalancing::LeastRequest(of),
             Strategy::ByKey => LoadBalancing::ByKey,
             Strategy::First => LoadBalancing::Failover,
+            Strategy::Dns { ttl } => LoadBalancing::Dns(ttl),
         }
     }
 }

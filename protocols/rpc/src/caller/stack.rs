@@ -81,6 +81,7 @@ impl<S: Service> Caller<S> {
                 *in_flight += 1;
                 (State::Counted, None)
             }
+            Policy::Fallback => (State::Fallback, None),
             Policy::Balance { strategy } => {
                 let connected = route.lease.and_then(|lease| self.pools.host(lease));
                 route.host = connected.or_else(|| Some(edge.pick(strategy, call, &route, now, fx)));
@@ -151,7 +152,7 @@ impl<S: Service> Caller<S> {
         let error = match response {
             Response::Error(cause) => Some(cause),
             Response::Redirect => Some(ErrorCause::Rejected),
-            Response::Success(_) => None,
+            Response::Success(_) | Response::Fallback(_) => None,
         };
         match (&mut frame.state, error) {
             (State::Deadline, Some(ErrorCause::TimedOut))
@@ -208,6 +209,10 @@ impl<S: Service> Caller<S> {
                         return Step::Descend(index, frame.route);
                     }
                 }
+            }
+            (State::Fallback, Some(cause)) => {
+                fx.mark("fallback");
+                response = Response::Fallback(cause);
             }
             _ => (),
         }

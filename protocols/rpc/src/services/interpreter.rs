@@ -147,7 +147,11 @@ impl Handler for Interpreter {
     }
 
     fn call_result(call: CompletedCall<Request, Reply>) -> CallResult<Reply> {
+        let is_cache = matches!(call.call.request.operation, Operation::Cache(_));
         match call.error {
+            // An empty response would look like a cached value.
+            _ if call.has_fallback && is_cache => CallResult::Success(Reply::Miss),
+            _ if call.has_fallback => CallResult::Success(Reply::Data(Data::default())),
             Some(ErrorCause::Permanent | ErrorCause::Unimplemented) => CallResult::Permanent,
             _ => call.outcome.into(),
         }
@@ -183,7 +187,7 @@ impl<'a> Run<'a, '_> {
             Op::Cache { command: Command::Set, .. } => self.task.data.size,
             Op::Return if !self.task.is_branch => self.task.data.size,
             // Cleanup must not wait for a core, because a job that is dropped there would skip it.
-            Op::Publish { .. } | Op::Throw | Op::Poll { .. } => {
+            Op::Publish { .. } | Op::Throw | Op::Jump(_) | Op::Poll { .. } => {
                 return None;
             }
             _ => 0,
@@ -201,6 +205,7 @@ impl<'a> Run<'a, '_> {
         let (program, key) = (&self.graph.programs[self.task.program], self.job.request.key);
         let Instruction { op, subcall, .. } = self.instruction();
         let subcall = self.job.key.subcall.wrapping_add(*subcall);
+        let mut result = None;
         match op {
             Op::Cpu(time) => return Some(Action::Compute(time.clone())),
             Op::Io(time) => return Some(Action::Wait(fx.draw("io", time))),
@@ -284,8 +289,11 @@ impl<'a> Run<'a, '_> {
                 }
             }
             Op::Body(size) => self.task.data.size = *size,
-            Op::JumpIfEffect(_) => (),
-
+            Op::Fail { probability, permanent } => {
+                let error = if *permanent { CallResult::Permanent } else { CallResult::Unknown };
+                result = fx.chance("fail", *probability).then_some(error);
+            }
+            Op::Jump(_) | Op::JumpIfEffect(_) => (),
             Op::Throw => return Some(Action::Return(self.task.error())),
             Op::Return => {
                 let data = Reply::Data(core::mem::take(&mut self.task.data));
@@ -293,7 +301,7 @@ impl<'a> Run<'a, '_> {
                 return Some(Action::Return(CallResult::Success(reply)));
             }
         }
-        self.finish_instruction(fx.me(), None);
+        self.finish_instruction(fx.me(), result);
         None
     }
 
@@ -309,7 +317,7 @@ impl<'a> Run<'a, '_> {
             may_have_effect && task.is_started && result != Some(CallResult::Rejected);
         self.state.is_polling &= !matches!(op, Op::Poll { .. });
         let mut next = match op {
-            Op::Fork { join: label, .. } => program.address(*label),
+            Op::Jump(label) | Op::Fork { join: label, .. } => program.address(*label),
             Op::JumpIfEffect(label) if task.has_effect => program.address(*label),
             _ => task.pc + 1,
         };

@@ -77,6 +77,11 @@ pub(super) enum Op {
     },
     Body(u32),
     Stream(u32),
+    Fail {
+        probability: Probability,
+        permanent: bool,
+    },
+    Jump(Label),
     /// Jumps if the job may have had an effect.
     JumpIfEffect(Label),
 
@@ -90,7 +95,10 @@ impl Op {
     pub(super) const fn is_cleanup(&self) -> bool {
         match self {
             Op::Cache { entry, command: Command::Delete, .. } => entry.is_per_call,
-            op => matches!(op, Op::Publish { .. } | Op::JumpIfEffect(_) | Op::Return | Op::Throw),
+            op => matches!(
+                op,
+                Op::Publish { .. } | Op::Jump(_) | Op::JumpIfEffect(_) | Op::Return | Op::Throw
+            ),
         }
     }
 }

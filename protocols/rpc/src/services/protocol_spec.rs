@@ -31,6 +31,7 @@ const DEFAULT_CLIENT: &str = "client";
 #[derive(Clone, Debug, macros::Settings)]
 #[marks(
     ..RetryRpcSettings::MARKS,
+    fallback = "a `Fallback` policy replaced an error with an empty response",
     pool_exhausted = "a call failed because it waited too long for a connection pool",
     connection_lost = "a connection ended while a call was waiting for its response",
     coalesced = "a cache miss waited for a concurrent computation of the same key",

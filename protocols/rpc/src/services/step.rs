@@ -51,6 +51,21 @@ pub(super) enum Step {
         #[setting(default = false)]
         parallel: bool,
     },
+    /// Falls back to other steps after an error.
+    Try {
+        /// The steps to try.
+        run: Vec<Step>,
+        /// The steps to run if one of them fails.
+        otherwise: Vec<Step>,
+    },
+    /// Fails at random, with a transient or a permanent error.
+    Fail {
+        /// Probability of a failure.
+        probability: Probability,
+        /// Whether the error is permanent, so that callers do not retry it.
+        #[setting(default = false)]
+        permanent: bool,
+    },
     /// Looks up the key in a cache, and computes and stores the value after a miss (cache-aside).
     Cached {
         /// Service with `store: Lru(..)`. If it fails, the lookup counts as a miss.

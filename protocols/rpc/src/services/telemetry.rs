@@ -25,7 +25,7 @@ pub struct CallSpan {
     pub endpoint: Text,
     /// Whether the call looked up a row in a cache.
     pub is_lookup: bool,
-    /// The result of the call.
+    /// The result, before any fallback.
     pub status: CallStatus,
     /// The number of attempts, including retries and hedged requests.
     pub attempts: u32,

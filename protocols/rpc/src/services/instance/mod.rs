@@ -22,7 +22,7 @@ use crate::caller::{CompletedCall, Edge, NewCall};
 use crate::executor::Executor;
 use crate::layer::{MessageOf, RpcLayer, ServerLayer};
 use crate::services::{Data, Indication, Invoke, Operation, Reply, Request, Rows, ServiceGraph};
-use crate::{CallEvent, Executed, IdempotencyKey};
+use crate::{CallEvent, CallOutcome, Executed, IdempotencyKey};
 use crate::{CallResult, Message, ServerState, Storage};
 
 /// The top layer of a node. It runs on datagrams and on connections.
@@ -398,7 +398,10 @@ impl Instance {
         while let Some(completed) = self.executor.caller.next_completed(fx) {
             let span = call_span(&completed, None, fx.monotonic());
             fx.indicate(span);
-            let CompletedCall { call, outcome, attempts, .. } = completed;
+            let CompletedCall { call, mut outcome, attempts, has_fallback, .. } = completed;
+            if has_fallback {
+                outcome = CallOutcome::Success(Reply::Data(Data::default()));
+            }
             fx.indicate(Indication::Rpc(Either::Left(CallEvent::Finished {
                 key: call.key,
                 outcome,

@@ -105,6 +105,7 @@ impl<'b, 'r> Compiler<'b, 'r> {
             Step::Receive => Op::Receive,
             Step::Body { size } => Op::Body(self.size(*size)?),
             Step::Stream { size } => Op::Stream(self.size(*size)?),
+            &Step::Fail { probability, permanent } => Op::Fail { probability, permanent },
             Step::Read { primary } => self.execute("Read", Operation::Read, *primary)?,
             Step::Write => self.execute("Write", Operation::Write, true)?,
             Step::Changes => self.execute("Changes", Operation::Changes(CHANGES_MAX), false)?,
@@ -127,6 +128,16 @@ impl<'b, 'r> Compiler<'b, 'r> {
                     return self.fork(repetitions, on_error);
                 }
                 repetitions.for_each(|run| self.steps(run, on_error));
+                return Some(());
+            }
+            Step::Try { run, otherwise } => {
+                let failed = self.label();
+                let done = self.label();
+                self.steps(run, failed);
+                self.emit(Op::Jump(done), THROW);
+                self.place(failed);
+                self.steps(otherwise, on_error);
+                self.place(done);
                 return Some(());
             }
             Step::Cached { cache, miss, ttl, coalesce, prefix } => {
