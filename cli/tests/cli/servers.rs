@@ -2,6 +2,7 @@
 
 #![cfg(unix)]
 
+use std::os::unix::net::{UnixDatagram, UnixListener};
 use std::process::Command;
 
 use crate::external::{Project, repository_file};
@@ -45,6 +46,21 @@ fn system_calls_behave_as_on_linux() {
     );
     project.expect("run s.ron --check-determinism", 0, &["identical in both runs"]);
     project.expect("trace --kinds log", 0, &["all checks passed"]);
+}
+
+#[test]
+fn a_machine_reaches_only_its_own_unix_sockets() {
+    if !has_namespaces() {
+        return;
+    }
+    let project = project("isolation.py", ["check", "idle"], r#"stop: (at: "5s", when: Never)"#);
+    let stream = UnixListener::bind(project.path().join("stream")).unwrap();
+    let datagram = UnixDatagram::bind(project.path().join("datagram")).unwrap();
+    project.expect("run s.ron", 0, &[]);
+    project.expect("trace --kinds log", 0, &["all checks passed"]);
+    stream.set_nonblocking(true).unwrap();
+    datagram.set_nonblocking(true).unwrap();
+    assert!(stream.accept().is_err() && datagram.recv(&mut [0]).is_err());
 }
 
 #[test]

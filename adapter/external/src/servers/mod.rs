@@ -179,7 +179,7 @@ impl ProtocolSpec for ServersSettings {
         },
         ..ProtocolInfo::new(
             "Servers",
-            "unmodified network servers, and a client program that implements a workload",
+            "experimental: unmodified network servers, with a client program",
         )
     };
     type Port = MaelstromPort;

@@ -150,6 +150,9 @@ impl Supervisor {
             (S_IFSOCK, Some(machine)) if machine.network().find(status.st_ino).is_some() => {
                 machine.network().socket_call(thread, file, &status)
             }
+            (S_IFSOCK, Some(machine)) => {
+                transfer(thread, file, &status, None).or_else(|| machine.unix_socket_call(thread))
+            }
             _ => transfer(thread, file, &status, None),
         }
     }

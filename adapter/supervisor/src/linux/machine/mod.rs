@@ -7,6 +7,7 @@ mod page_cache;
 mod root;
 mod sockets;
 mod tree;
+mod unix_sockets;
 
 use std::cell::{RefCell, RefMut};
 use std::collections::BTreeMap;

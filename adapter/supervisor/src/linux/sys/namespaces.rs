@@ -111,7 +111,7 @@ pub fn enter_on_exec(command: &mut Command, namespaces: Vec<RawFd>, mounts: Vec<
         for [source, target] in &mounts {
             bind_read_only(source, target)?;
         }
-        mount(c"proc", c"proc", MS_NOSUID | MS_NODEV | MS_NOEXEC, c"")?;
+        mount(c"proc", c"proc", MS_RDONLY | MS_NOSUID | MS_NODEV | MS_NOEXEC, c"")?;
         rustix::process::umask(Mode::WGRP | Mode::WOTH);
         rustix::process::chroot(c".")?;
         Ok(rustix::process::chdir(c"/data")?)

@@ -1,0 +1,66 @@
+//! Confines a machine to its own Unix sockets. See `unix(7)`.
+//!
+//! A read-only mount does not prevent a connection to a socket of the host. Abstract addresses
+//! need no check, because they belong to the network namespace.
+
+use std::mem::offset_of;
+
+use libc::*;
+
+use super::Machine;
+use crate::linux::system_calls::{Outcome, error};
+use crate::linux::thread::Thread;
+
+impl Machine {
+    /// Executes a call that is addressed to a path, or refuses it if the path leads out of the
+    /// machine's file system. Returns `None` for all other calls.
+    pub(in crate::linux) fn unix_socket_call(&self, thread: &Thread) -> Option<Outcome> {
+        let paths = destinations(thread);
+        if paths.is_empty() {
+            return None;
+        }
+        let status = thread.scratch();
+        let name = status.wrapping_add(size_of::<stat>() as u64);
+        // The thread resolves each path itself, so links mean the same as in its own call.
+        for (index, path) in paths.iter().enumerate() {
+            thread.id.write(name, path);
+            let result = match index {
+                0 => thread.execute_instead(SYS_stat, &[name, status]),
+                _ => thread.execute_next(SYS_stat, &[name, status]),
+            };
+            if result < 0 {
+                return Some(Outcome::Return(result));
+            }
+            let [device] = thread.id.read_words(status);
+            if device != self.0.device {
+                return Some(error(ECONNREFUSED));
+            }
+        }
+        let (number, arguments) = thread.call();
+        Some(Outcome::Return(thread.execute_next(number, &arguments)))
+    }
+}
+
+/// Returns the null-terminated paths to which the current call connects or sends.
+fn destinations(thread: &Thread) -> Vec<Vec<u8>> {
+    let (number, [_, second, third, _, fifth, sixth]) = thread.call();
+    // A `msghdr` starts with a socket address and its length.
+    let header =
+        |index: u64| thread.id.read_words(second.wrapping_add(index * size_of::<mmsghdr>() as u64));
+    let addresses = match number {
+        SYS_connect => vec![[second, third]],
+        SYS_sendto => vec![[fifth, sixth]],
+        SYS_sendmsg => vec![header(0)],
+        SYS_sendmmsg => (0..(third as u32).min(UIO_MAXIOV as u32).into()).map(header).collect(),
+        _ => Vec::new(),
+    };
+    addresses.into_iter().filter_map(|it| read_path(thread, it)).collect()
+}
+
+fn read_path(thread: &Thread, [address, length]: [u64; 2]) -> Option<Vec<u8>> {
+    let length = size_of::<sockaddr_un>().min(length as socklen_t as usize);
+    let bytes = thread.id.read(address, length);
+    let (family, path) = bytes.split_at_checked(offset_of!(sockaddr_un, sun_path))?;
+    let is_path = family == (AF_UNIX as sa_family_t).to_ne_bytes() && *path.first()? != 0;
+    is_path.then(|| [path, &[0]].concat())
+}
