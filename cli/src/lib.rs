@@ -25,7 +25,7 @@ pub use builtin::builtin_registry;
 pub use builtin::families::*;
 pub use commands::main;
 pub use macros::stormglass_payload as payload;
-pub use scenarios::registry::Registry;
+pub use registry::Registry;
 #[doc(hidden)]
 // The code that the macros generate refers to these crates.
 pub use {derive_more, serde};
@@ -50,13 +50,12 @@ pub mod prelude {
     };
     pub use kernel::random::Probability;
     pub use kernel::roles::EitherPort;
-    pub use kernel::settings::{ErrorKind, MarkInfo, Reader};
-    pub use kernel::settings::{Settings, Variation};
+    pub use kernel::settings::{ErrorKind, MarkInfo, Reader, Settings, Variation};
     pub use kernel::stack::Stack;
     pub use kernel::text::Text;
     pub use kernel::time::{LocalTime, SimDuration};
     pub use macros::Settings;
-    pub use scenarios::registry::Registry;
+    pub use registry::Registry;
     pub use serde::{Deserialize, Serialize};
     #[doc(hidden)]
     // The code that `#[display(..)]` and `#[derive(Settings)]` generate needs these names in scope.
@@ -113,7 +112,7 @@ pub mod external {
 /// ```no_run
 /// use std::time::Duration;
 ///
-/// use stormglass::base::standalone_links::ReliableLink;
+/// use stormglass::links::standalone::ReliableLink;
 /// use stormglass::testing::Check;
 ///
 /// Check::new::<ReliableLink>("tests/lossy.ron")
@@ -126,12 +125,12 @@ pub mod testing {
     };
     pub use engine::sim::Bounds;
     pub use kernel::test_harness::TestHarness;
-    pub use scenarios::run::{AssertionResult, AssertionStatus, Run, Verdict};
-    pub use scenarios::script::FaultHandle;
-    pub use scenarios::search::{
+    pub use run::testing::{TestRun, runs};
+    pub use run::{AssertionResult, AssertionStatus, Run, Verdict};
+    pub use search::script::FaultHandle;
+    pub use search::{
         Failure, FailureGroup, FailureKind, Goal, InconclusiveReason, Occurrences, SearchReport,
     };
-    pub use scenarios::testing::{TestRun, runs};
 }
 
 /// Formats a value as one line of RON, such as `Give(3)`. This is the default `Display` of a [`payload`].

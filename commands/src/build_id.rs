@@ -6,7 +6,7 @@ use std::path::Path;
 use std::sync::OnceLock;
 use std::time::SystemTime;
 
-use scenarios::storage::run_directory;
+use run::storage::run_directory;
 
 use crate::output::console::Console;
 

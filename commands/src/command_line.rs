@@ -7,7 +7,7 @@ use std::sync::LazyLock;
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use engine::trace::MODEL_VERSION;
-use scenarios::registry::Registry;
+use registry::Registry;
 
 use crate::commands;
 use crate::commands::check::CheckArgs;
@@ -19,6 +19,8 @@ use crate::commands::export::ExportArgs;
 use crate::commands::list::ListArgs;
 #[cfg(feature = "external")]
 use crate::commands::maelstrom::MaelstromArgs;
+use format::Trust;
+
 use crate::commands::merge::MergeArgs;
 use crate::commands::new::NewCommand;
 use crate::commands::plot::PlotArgs;
@@ -35,7 +37,6 @@ use crate::output::ci::TestCase;
 use crate::output::console::{ColorChoice, Console};
 use crate::panics;
 use crate::saved::bundle::verify_bundle;
-use scenarios::format::Trust;
 
 /// Deterministic simulation testing for distributed systems.
 #[derive(Debug, Parser)]
@@ -313,7 +314,7 @@ fn is_typo(error: &clap::Error) -> bool {
 
 /// Returns the path of the scenario's field or network setting with this name.
 fn scenario_field(name: &str, registry: &Registry) -> Option<String> {
-    let fields = scenarios::format::describe(registry.entries());
+    let fields = format::describe(registry.entries());
     let paths = [name.to_owned(), format!("{name}s"), format!("network.{name}")];
     paths.into_iter().find(|path| fields.iter().any(|it| it.path == format!("scenario.{path}")))
 }
@@ -439,7 +440,7 @@ fn write_missing_documents(
         _ => (false, None),
     };
     if is_json && !Console::has_printed() {
-        let mut document = scenarios::storage::json::document(Vec::new());
+        let mut document = run::storage::json::document(Vec::new());
         document["error"] = error.map(|it| it.message.as_str()).into();
         out.print(format_args!("{document:#}\n"));
     }

@@ -1,6 +1,6 @@
 //! Exit codes.
 
-use scenarios::run::Verdict;
+use run::Verdict;
 use serde::{Deserialize, Serialize};
 
 /// The exit status of the program. In JSON, the statuses of verdicts have the names of those verdicts.

@@ -5,11 +5,10 @@ use std::fs;
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
-use scenarios::format::{FAILURES_EXTENSION, Trust, closest_match};
-use scenarios::library::LibraryFile;
-use scenarios::registry::Registry;
-use scenarios::storage::bundle::{MANIFEST_FILE, is_bundle, unpack};
-use scenarios::storage::run_directory::RESOLVED;
+use format::{FAILURES_EXTENSION, Trust, closest_match};
+use registry::{LibraryFile, Registry};
+use run::storage::bundle::{MANIFEST_FILE, is_bundle, unpack};
+use run::storage::run_directory::RESOLVED;
 
 use crate::error::Error;
 use crate::exit::Exit;

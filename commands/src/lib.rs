@@ -19,7 +19,7 @@ pub mod testing;
 
 use std::thread;
 
-use scenarios::registry::Registry;
+use registry::Registry;
 
 use command_line::parse_and_run;
 

@@ -4,7 +4,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind, set_hook};
 
 use kernel::property::Moment;
 use kernel::time::SimTime;
-use scenarios::run::{ProtocolPanic, record_panic_location};
+use run::{ProtocolPanic, record_panic_location};
 
 use crate::exit::Exit;
 use crate::output::console::Console;

@@ -2,12 +2,12 @@
 
 use std::path::{Path, PathBuf};
 
-use scenarios::format::{
-    Diagnostic, DiagnosticStyle, Overrides, ReadResult, RegistryEntry, Scenario, Severity,
-    SourceId, Sources, Trust, Variant, read, render_diagnostic,
+use format::{
+    Diagnostic, DiagnosticStyle, Overrides, ReadResult, Scenario, Severity, SourceId, Sources,
+    Trust, Variant, read, render_diagnostic,
 };
-use scenarios::registry::Registry;
-use scenarios::search::ScenarioLoader;
+use registry::{Registry, RegistryEntry};
+use search::ScenarioLoader;
 
 use crate::args::OverrideArgs;
 use crate::error::Error;
@@ -107,7 +107,7 @@ pub fn plan_runs_in_ci(
     override_args: &OverrideArgs,
     ci: &CiArgs,
 ) -> Result<(Sources, Vec<PlannedRun>), Error> {
-    let mut sources = registry.sources();
+    let mut sources = format::library_sources(registry);
     let (mut planned, mut errors) = (Vec::new(), Vec::new());
     let overrides = register_overrides(&mut sources, override_args);
     let (mut reported, mut needs_consent) = (Vec::new(), None);

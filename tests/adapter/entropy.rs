@@ -7,7 +7,7 @@ use std::time::Instant;
 
 use engine::sim::{BootState, InstanceConfig};
 use kernel::time::SimTime;
-use scenarios::run::{RunOptions, Verdict, playback, real_time_engine, run};
+use run::{RunOptions, Verdict, playback, real_time_engine, run};
 use stormglass::adapter::{Context, Packet, StateMachine, host};
 use stormglass::consensus::{Consensus, Decide, Uniform};
 use stormglass::prelude::*;

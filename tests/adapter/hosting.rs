@@ -4,7 +4,7 @@ use std::future::{pending, poll_fn};
 use std::io::Write;
 use std::task::Poll;
 
-use scenarios::run::{Run, Verdict};
+use run::{Run, Verdict};
 use stormglass::adapter::{Async, AsyncContext, AsyncProtocol, Elapsed, Packet, host, select};
 use stormglass::consensus::{Consensus, Decide, Uniform};
 use stormglass::prelude::*;

@@ -10,9 +10,9 @@ mod paxos;
 use std::path::Path;
 
 use engine::trace::text;
-use scenarios::format::{DiagnosticStyle, Overrides, Scenario, Sources, read, render_diagnostic};
-use scenarios::protocol_spec::LinkRequirement;
-use scenarios::run::{Run, RunOptions, run};
+use format::{DiagnosticStyle, Overrides, Scenario, Sources, read, render_diagnostic};
+use registry::LinkRequirement;
+use run::{Run, RunOptions, run};
 use stormglass::prelude::*;
 
 /// A protocol that a registry accepts.

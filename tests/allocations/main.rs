@@ -11,7 +11,7 @@ use kernel::prelude::*;
 use kernel::random::Delay;
 use kernel::time::SimTime;
 use macros::payload;
-use scenarios::storage::trace::{TraceHeader, TraceReader, TraceWriter};
+use run::storage::trace::{TraceHeader, TraceReader, TraceWriter};
 use stats_alloc::{INSTRUMENTED_SYSTEM, Region, StatsAlloc};
 
 #[global_allocator]

@@ -3,8 +3,8 @@
 use std::path::Path;
 
 use builtin::builtin_registry;
-use scenarios::run::FaultReport;
-use scenarios::testing::runs;
+use run::FaultReport;
+use run::testing::runs;
 
 #[test]
 fn small_cases_have_expected_verdicts() {

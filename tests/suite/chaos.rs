@@ -3,10 +3,8 @@
 use std::ops::ControlFlow;
 
 use builtin::builtin_registry;
-use scenarios::format::{FaultFamily, Scenario, Sources};
-use scenarios::search::{
-    Chaos, Failure, ScenarioLoader, Search, SearchSeeds, ShrinkOptions, shrink,
-};
+use format::{FaultFamily, Scenario, Sources};
+use search::{Chaos, Failure, ScenarioLoader, Search, SearchSeeds, ShrinkOptions, shrink};
 
 use crate::golden::{library_dir, run_unexplained};
 use crate::library::with_seed;

@@ -2,8 +2,8 @@
 
 use builtin::builtin_registry;
 use engine::trace::TraceEventKind;
-use scenarios::format::{Overrides, Sources, read};
-use scenarios::run::{AssertionStatus, Run, RunOptions, run};
+use format::{Overrides, Sources, read};
+use run::{AssertionStatus, Run, RunOptions, run};
 
 /// Runs three nodes that each multicast every 10 ms, and checks `confidentiality` and then `agreement`.
 fn multicast(fields: &str, record: bool) -> Run {

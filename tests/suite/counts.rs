@@ -2,11 +2,10 @@
 
 use builtin::builtin_registry;
 use engine::sim::Counters;
-use scenarios::format::{
-    LinkGuarantee, MessageComplexity, MessageCost, Overrides, RegistryEntry, Scenario, Sources,
-    evaluate_formula, read,
-};
-use scenarios::run::{AssertionStatus, Run, RunOptions};
+use format::{Overrides, Scenario, Sources, evaluate_formula, read};
+use kernel::protocol_spec::{MessageComplexity, MessageCost};
+use registry::{LinkGuarantee, RegistryEntry};
+use run::{AssertionStatus, Run, RunOptions};
 
 /// Delay distributions of every kind, used in turn. All delays are below 200 ms, so no failure detector suspects a
 /// node.
@@ -134,9 +133,8 @@ fn operation_cost_matches_formula(max_nodes: u64) {
             );
             for (seed, run) in runs(24, &|seed| variant.scenario(n, seed)) {
                 let case = format!("{name}, n={n}, seed={seed}");
-                let is_held = |result: &scenarios::run::AssertionResult| {
-                    result.status == AssertionStatus::Held
-                };
+                let is_held =
+                    |result: &run::AssertionResult| result.status == AssertionStatus::Held;
                 assert!(run.assertions.iter().all(is_held), "{case}: {:?}", run.assertions);
                 assert_eq!(
                     variant.message_counts(&run),
@@ -171,7 +169,7 @@ fn runs<'s>(
         let mut scenario = scenario(first);
         (first..seeds).step_by(DELAYS.len()).map(move |seed| {
             assert!(scenario.reseed(seed), "only the delays should depend on the seed");
-            (seed, scenarios::run::run(&scenario, RunOptions::default()))
+            (seed, run::run(&scenario, RunOptions::default()))
         })
     })
 }
@@ -412,7 +410,7 @@ fn leader_based_log_cost_matches_formula() {
              workload: [(at: \"4s\", node: 0, do: Append(\"hello\"))], stop: (at: \"6s\", when: Never), \
              expect: [\"min(commit_latency) == 14ms\"])"
         );
-        let run = scenarios::run::run(&scenario(steps), RunOptions::default());
+        let run = run::run(&scenario(steps), RunOptions::default());
         assert_eq!(
             run.assertions[0].status,
             AssertionStatus::Held,

@@ -3,11 +3,11 @@
 
 use std::collections::BTreeMap;
 
-use base::link::AssumedLink;
 use engine::sim::{Fault, Setup, Sim, Trigger};
 use engine::trace::{DropReason, Recorder, TraceEventKind};
 use kernel::prelude::*;
 use kernel::random::Delay;
+use links::AssumedLink;
 use multicast::{BestEffortMulticast, EagerMulticast, Multicast, Originator};
 
 /// The outcome of sending a message: the delay of each copy, and whether the message was lost.

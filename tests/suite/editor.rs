@@ -1,7 +1,7 @@
 //! Completion and hover help in incomplete scenarios.
 
 use builtin::builtin_registry;
-use scenarios::editor::LanguageService;
+use format::editor::LanguageService;
 
 #[test]
 fn suggestions_depend_on_the_position() {

@@ -1,9 +1,8 @@
 //! An edit of a scenario changes no event before the time at which it takes effect. A new spelling changes no event.
 
 use builtin::builtin_registry;
-use scenarios::format::{NodeSet, Overrides, RequestSchedule, Scenario, Sources, read};
-use scenarios::run::RunOptions;
-use scenarios::run::evaluate;
+use format::{NodeSet, Overrides, RequestSchedule, Scenario, Sources, read};
+use run::{RunOptions, evaluate};
 
 use crate::golden::{LibraryRun, library_runs};
 

@@ -5,10 +5,10 @@ use std::fs;
 use std::path::PathBuf;
 
 use builtin::builtin_registry;
-use scenarios::format::{
+use format::{
     LinkSpec, Overrides, Scenario, Severity, Sources, describe, examples, read, render_diagnostic,
 };
-use scenarios::run::RunOptions;
+use run::RunOptions;
 
 use crate::golden::run_prefixes;
 
@@ -35,14 +35,14 @@ fn every_example_runs(max_events: u64) {
             parsed.diagnostics.iter().filter(|diagnostic| diagnostic.severity == Severity::Error);
         let errors: Vec<String> = errors
             .map(|diagnostic| {
-                render_diagnostic(&sources, diagnostic, scenarios::format::DiagnosticStyle::Plain)
+                render_diagnostic(&sources, diagnostic, format::DiagnosticStyle::Plain)
             })
             .collect();
         let Some(mut scenario) = parsed.scenario else {
             panic!("{path}:\n{}\n{text}", errors.join("\n"))
         };
         scenario.stop.events = scenario.stop.events.min(max_events);
-        let run = scenarios::run::run(&scenario, options.clone());
+        let run = run::run(&scenario, options.clone());
         assert_eq!(run.panicked, None, "{path}\n{text}");
         assert_eq!(run.divergence, None, "{path}\n{text}");
         assert!(

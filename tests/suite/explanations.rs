@@ -2,9 +2,7 @@
 
 use builtin::builtin_registry;
 use engine::trace::TraceEventKind as Kind;
-use scenarios::run::{
-    Cause, Minimality, Occurrence, Run, RunOptions, evaluate, run, run_with_only,
-};
+use run::{Cause, Minimality, Occurrence, Run, RunOptions, evaluate, run, run_with_only};
 
 use crate::golden::library_runs;
 
@@ -12,11 +10,11 @@ use crate::golden::library_runs;
 /// fault caused a step, the fault follows in brackets.
 fn explain(fields: &str) -> Vec<String> {
     let text = format!("Scenario(name: \"story\", {fields})");
-    let scenario = scenarios::testing::parse(builtin_registry(), &text);
+    let scenario = run::testing::parse(builtin_registry(), &text);
     let run = run(&scenario, RunOptions::default());
     let violated = run.assertions.iter().find(|result| result.is_violation());
     let reasons = &violated.expect("the run should violate an assertion").explanation;
-    let line = |reason: &scenarios::run::ExplanationStep| match &reason.cause {
+    let line = |reason: &run::ExplanationStep| match &reason.cause {
         Some(cause) => {
             assert!(reason.span.is_some(), "{cause} should have a source location");
             format!("{reason} [{cause}]")
@@ -443,7 +441,7 @@ fn every_write_output_and_send_up_to_the_violation_has_a_row() {
                 "{name}: {rows:#?}"
             );
             let has_frames = !scenario.links.is_assumed()
-                && scenario.links.layer() != Some(scenarios::format::LinkLayerSpec::FairLoss);
+                && scenario.links.layer() != Some(format::LinkLayerSpec::FairLoss);
             for event in trace
                 .events
                 .iter()

@@ -2,8 +2,6 @@
 
 use crate::reference::Reference;
 
-#[path = "../../protocols/base/tests/mod.rs"]
-mod base;
 #[path = "../../protocols/consensus/tests/mod.rs"]
 mod consensus;
 #[path = "../../protocols/coordination/tests/mod.rs"]
@@ -12,6 +10,8 @@ mod coordination;
 mod detectors;
 #[path = "../../protocols/gossip/tests/mod.rs"]
 mod gossip;
+#[path = "../../protocols/links/tests/mod.rs"]
+mod links;
 #[path = "../../protocols/messaging/tests/mod.rs"]
 mod messaging;
 #[path = "../../protocols/multicast/tests/mod.rs"]
@@ -20,15 +20,18 @@ mod multicast;
 mod replication;
 #[path = "../../protocols/rpc/tests/mod.rs"]
 mod rpc;
+#[path = "../../protocols/services/tests/mod.rs"]
+mod services;
 
 /// The reference checks of each family that defines ports.
 pub const REFERENCES: &[&[Reference]] = &[
-    base::reference::REFERENCES,
+    links::reference::REFERENCES,
     detectors::reference::REFERENCES,
     multicast::reference::REFERENCES,
     consensus::reference::REFERENCES,
     replication::reference::REFERENCES,
     coordination::reference::REFERENCES,
     rpc::reference::REFERENCES,
+    services::reference::REFERENCES,
     messaging::reference::REFERENCES,
 ];

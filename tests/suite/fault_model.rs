@@ -4,11 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use builtin::builtin_registry;
 use engine::trace::TraceEventKind;
+use format::{FaultFamily, Scenario, Sources};
 use multicast::{BestEffort, Deliver, Multicast, MulticastPort};
-use scenarios::format::{FaultFamily, Scenario, Sources};
-use scenarios::run::{RunOptions, evaluate};
-use scenarios::search::{Chaos, Search, SearchSeeds};
-use scenarios::testing::parse;
+use run::testing::parse;
+use run::{RunOptions, evaluate};
+use search::{Chaos, Search, SearchSeeds};
 use stormglass::prelude::*;
 
 use crate::search::{never_cancel, scenario_loader};

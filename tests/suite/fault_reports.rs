@@ -3,8 +3,8 @@
 
 use builtin::builtin_registry;
 use engine::trace::{TraceEventKind, text};
-use scenarios::format::{Overrides, Sources, read};
-use scenarios::run::{Run, RunOptions, run};
+use format::{Overrides, Sources, read};
+use run::{Run, RunOptions, run};
 
 const MULTICAST: &str =
     r#"protocol: EagerMulticast, workload: [(at: "1ms", node: 0, do: Multicast("m"))]"#;

@@ -9,11 +9,10 @@ use std::sync::LazyLock;
 use builtin::builtin_registry;
 use engine::sim::StopReason;
 use engine::trace::format_fingerprint;
-use scenarios::format::{Overrides, Scenario, Sources, read};
-use scenarios::run::evaluate;
-use scenarios::run::{Run, RunOptions, Verdict};
-use scenarios::snapshot::Snapshot;
-use scenarios::testing::is_large;
+use format::{Overrides, Scenario, Sources, read};
+use run::snapshot::Snapshot;
+use run::testing::is_large;
+use run::{Run, RunOptions, Verdict, evaluate};
 
 /// The number of events after which the regular tier cuts a run short.
 const REGULAR_EVENTS: u64 = 10_000;

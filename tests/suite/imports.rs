@@ -45,7 +45,10 @@ fn assert_no_code_contains(directory: &str, patterns: &[&str], rule: &str) {
 fn families() -> Vec<String> {
     let entries = fs::read_dir(root().join("protocols")).expect("the directory should exist");
     let crates = entries.flatten().filter(|it| it.path().is_dir());
-    crates.filter_map(|it| it.file_name().into_string().ok()).filter(|it| it != "builtin").collect()
+    crates
+        .filter_map(|it| it.file_name().into_string().ok())
+        .filter(|it| it != "builtin" && it != "registry")
+        .collect()
 }
 
 fn manifest(directory: &str) -> String {
@@ -61,7 +64,7 @@ fn dependencies(directory: &str) -> Vec<String> {
     lines.filter_map(|it| Some(it.split_once(['.', ' '])?.0.to_owned())).collect()
 }
 
-/// Each crate depends only on the workspace crates in the layers below it. Only the registry depends on a family.
+/// Each crate depends only on the workspace crates in the layers below it. Only `builtin` depends on an optional family.
 #[test]
 fn crates_depend_only_on_lower_layers() {
     let workspace = manifest("");
@@ -80,17 +83,32 @@ fn crates_depend_only_on_lower_layers() {
     check("sim-core/stats", "kernel");
     check("sim-core/allocator", "");
     check("protocols/base", "kernel");
-    check("scenarios", "kernel engine base stats allocator");
+    check("protocols/clocks", "kernel");
+    check("protocols/links", "kernel base");
+    check("protocols/rpc", "kernel base links consensus");
+    check("protocols/registry", "kernel engine links");
+    // This crate is the slowest to compile, so an edit of a tool must not affect it.
+    check(
+        "protocols/builtin",
+        &format!("kernel registry external python {}", families().join(" ")),
+    );
+    check("scenarios/library", "registry");
+    check("scenarios/history", "kernel base");
+    check("scenarios/format", "kernel engine links registry");
+    check("scenarios/run", "kernel engine links registry format");
+    check("scenarios/search", "kernel engine registry format run");
+    check("scenarios/sweep", "kernel engine stats allocator registry format run");
     check("adapter/supervisor", "");
     check("adapter/determinism", "kernel");
     check("adapter/rust", "kernel engine");
-    check("adapter/external", "kernel base adapter supervisor");
+    check("adapter/external", "kernel base links adapter supervisor");
     check("adapter/python", "kernel");
-    check("udp/runtime", "kernel engine base");
-    check("udp/cluster", "kernel engine base scenarios udp");
+    check("udp/runtime", "kernel engine links");
+    check("udp/cluster", "kernel engine registry format run udp");
     check("viz", "kernel engine stats");
-    check("playground/backend", "kernel engine scenarios viz");
-    check("commands", "kernel engine stats scenarios viz playground udp cluster external");
+    check("playground/backend", "kernel engine registry format run search sweep viz");
+    let tools = "registry format run search sweep history";
+    check("commands", &format!("kernel engine stats {tools} viz playground udp cluster external"));
     for family in families() {
         check(&format!("protocols/{family}"), &format!("kernel {}", families().join(" ")));
     }
@@ -117,11 +135,15 @@ fn the_kernel_performs_no_io() {
 
 #[test]
 fn parser_contains_no_scenario_keywords() {
-    assert_no_code_contains(
-        "scenarios/src/syntax",
-        &["crate::format", "crate::overlay", "crate::run"],
-        "the parser must not depend on the scenario format",
-    );
+    for (path, text) in rust_sources(&root().join("scenarios/format/src/syntax")) {
+        for line in code_lines(&text).map(|it| it.replace("crate::syntax", "")) {
+            assert!(
+                !line.contains("crate::") && !line.contains("registry::"),
+                "{}: the parser must not depend on the scenario format: {line}",
+                path.display()
+            );
+        }
+    }
 }
 
 #[test]
@@ -152,7 +174,12 @@ fn only_the_cli_prints() {
         "sim-core/engine/src",
         "adapter/rust/src",
         "sim-core/kernel/src",
-        "scenarios/src",
+        "protocols/registry/src",
+        "scenarios/format/src",
+        "scenarios/run/src",
+        "scenarios/search/src",
+        "scenarios/sweep/src",
+        "scenarios/history/src",
         "protocols/builtin/src",
         "sim-core/stats/src",
         "udp/cluster/src",
@@ -178,7 +205,12 @@ fn only_real_network_code_uses_sockets() {
         "sim-core/engine/src",
         "adapter/rust/src",
         "sim-core/kernel/src",
-        "scenarios/src",
+        "protocols/registry/src",
+        "scenarios/format/src",
+        "scenarios/run/src",
+        "scenarios/search/src",
+        "scenarios/sweep/src",
+        "scenarios/history/src",
         "protocols/builtin/src",
         "sim-core/stats/src",
         "viz/src",
@@ -195,7 +227,7 @@ fn only_real_network_code_uses_sockets() {
 #[test]
 fn no_crate_has_unsafe_code() {
     assert!(manifest("").contains("unsafe_code = \"forbid\""));
-    let others = "sim-core/kernel sim-core/engine scenarios udp/runtime udp/cluster protocols/builtin commands cli";
+    let others = "sim-core/kernel sim-core/engine protocols/registry scenarios/format scenarios/run scenarios/search scenarios/sweep scenarios/history udp/runtime udp/cluster protocols/builtin commands cli";
     let families = families().into_iter().map(|it| format!("protocols/{it}"));
     for directory in others.split(' ').map(str::to_owned).chain(families) {
         let manifest = manifest(&directory);

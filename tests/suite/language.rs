@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use builtin::builtin_registry;
-use scenarios::format::{FieldDoc, Overrides, ReadResult, Sources, describe, read};
-use scenarios::run::{Run, RunOptions, Verdict};
+use format::{FieldDoc, Overrides, ReadResult, Sources, describe, read};
+use run::{Run, RunOptions, Verdict};
 
 fn declarations() -> Vec<FieldDoc> {
     describe(builtin_registry().entries())
@@ -120,7 +120,7 @@ fn one_pass_reports_the_errors_behind_a_misspelled_name() {
 fn run(fields: &str, expect: &str) -> Run {
     let result = read_text(&format!("(name: \"test\", {fields}, expect: [{expect:?}])"));
     let scenario = result.scenario.unwrap_or_else(|| panic!("{:?}", result.diagnostics));
-    scenarios::run::evaluate(&scenario, RunOptions::default())
+    run::evaluate(&scenario, RunOptions::default())
 }
 
 #[test]

@@ -1,13 +1,12 @@
 //! The scenario library: every file is documented, and its resolved form gives the same run.
 
-use std::fs;
 use std::path::Path;
 use std::sync::Mutex;
-use std::thread;
+use std::{fs, thread};
 
 use builtin::builtin_registry;
-use scenarios::format::{Overrides, Scenario, Sources, read};
-use scenarios::run::Verdict;
+use format::{Overrides, Scenario, Sources, read};
+use run::Verdict;
 
 use crate::golden::{all_files, library_runs, run_prefixes, run_unexplained};
 
@@ -128,4 +127,18 @@ fn every_scenario_holds_for_many_seeds() {
         [own_failures, other_failures.join().expect("no run should panic")].concat()
     });
     assert!(failures.is_empty(), "{}", failures.join("\n"));
+}
+
+/// Users run a library scenario by its name alone.
+#[test]
+fn scenario_names_are_unique() {
+    for file in library::FILES {
+        let Some(name) = file.scenario_name() else {
+            continue;
+        };
+        let matching: Vec<_> =
+            library::FILES.iter().filter(|other| other.matches_name(name)).collect();
+        assert_eq!(matching, [file]);
+        assert!(!format::scenario_summary(file).is_empty(), "{name}");
+    }
 }

@@ -3,12 +3,10 @@
 use std::collections::BTreeSet;
 
 use engine::sim::{AnyEngine, BootState, InstanceConfig, Output, SimOutcome, StopReason};
+use format::Scenario;
 use kernel::id::NodeId;
 use kernel::time::SimTime;
-use scenarios::format::Scenario;
-use scenarios::run::{
-    AssertionStatus, PartRun, Run, SharedHistory, evaluate_outcome, real_time_limitations,
-};
+use run::{AssertionStatus, PartRun, Run, SharedHistory, evaluate_outcome, real_time_limitations};
 
 use crate::golden::library_runs;
 
@@ -19,7 +17,7 @@ fn run_parts(scenario: &Scenario, parts: Vec<InstanceConfig>) -> SimOutcome {
         parts.iter().map(|part| part.local_nodes.clone()).collect();
     let histories: Vec<SharedHistory> = parts.iter().map(|_| SharedHistory::default()).collect();
     let create_engine = |(part, history): (InstanceConfig, &SharedHistory)| {
-        scenarios::run::real_time_engine(scenario, part, Some(SharedHistory::clone(history)))
+        run::real_time_engine(scenario, part, Some(SharedHistory::clone(history)))
     };
     let mut parts: Vec<Box<AnyEngine<'static>>> =
         parts.into_iter().zip(&histories).map(create_engine).collect();
@@ -64,7 +62,7 @@ fn run_parts(scenario: &Scenario, parts: Vec<InstanceConfig>) -> SimOutcome {
         observations: observed.take(),
     });
     let parts = parts.collect();
-    scenarios::run::DistributedRun { parts, stop_reason, idle_since }.merge(scenario)
+    run::DistributedRun { parts, stop_reason, idle_since }.merge(scenario)
 }
 
 /// The suffix of the message from `real_time_limitations` for an invariant that cannot be checked across OS processes.

@@ -42,6 +42,7 @@ mod live;
 mod malformed;
 mod membership;
 mod metamorphic;
+mod named_nodes;
 mod network_model;
 mod obligations;
 mod payload;

@@ -1,11 +1,11 @@
 //! Malformed scenario files either parse or produce a diagnostic with a source location, and never cause a panic.
 
 use builtin::builtin_registry;
-use proptest::prelude::*;
-use scenarios::format::{
+use format::{
     Diagnostic, Overrides, ReadResult, Severity, Sources, read, render_diagnostic,
     render_diagnostic_line,
 };
+use proptest::prelude::*;
 
 use crate::golden::files;
 
@@ -25,8 +25,7 @@ fn check_parse(text: &str) -> Result<(), String> {
         if source.get(location.range()).is_none() {
             return Err(format!("{location:?} is outside the source text"));
         }
-        let rendered =
-            render_diagnostic(&sources, diagnostic, scenarios::format::DiagnosticStyle::Plain);
+        let rendered = render_diagnostic(&sources, diagnostic, format::DiagnosticStyle::Plain);
         if rendered.len() > 4_096 || rendered.chars().any(|c| c.is_control() && c != '\n') {
             return Err(format!(
                 "the diagnostic ({} bytes) is too long or has control characters: {rendered:?}",

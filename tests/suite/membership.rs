@@ -2,10 +2,10 @@
 
 use builtin::builtin_registry;
 use engine::sim::{BootState, InstanceConfig, Output};
+use format::{Overrides, Scenario, Sources, read};
 use kernel::id::NodeId;
 use kernel::time::{SimDuration, SimTime};
-use scenarios::format::{Overrides, Scenario, Sources, read};
-use scenarios::run::{AssertionStatus, RunOptions};
+use run::{AssertionStatus, RunOptions};
 
 /// Parses a scenario with the given `fields`. If it is invalid, returns the title and label of each diagnostic.
 fn scenario(fields: &str) -> Result<Scenario, Vec<String>> {
@@ -22,7 +22,7 @@ fn scenario(fields: &str) -> Result<Scenario, Vec<String>> {
 /// Returns the status and explanation of each assertion.
 fn assertion_results(fields: &str) -> Vec<(AssertionStatus, String)> {
     let scenario = scenario(fields).unwrap_or_else(|diagnostics| panic!("{diagnostics:?}"));
-    let run = scenarios::run::run(&scenario, RunOptions::default());
+    let run = run::run(&scenario, RunOptions::default());
     let results = run.assertions.into_iter();
     results
         .map(|result| {
@@ -108,7 +108,7 @@ fn node_fraction_applies_only_to_per_node_properties() {
     assert!(errors[0].contains("cannot be attributed to a single node"), "{errors:?}");
     let run = |assertion| {
         let scenario = with_assertion(assertion).expect("the scenario should be valid");
-        scenarios::run::run(&scenario, RunOptions::default()).assertions[0].status
+        run::run(&scenario, RunOptions::default()).assertions[0].status
     };
     let others = "for nodes [0..=2, 4..=9]: always total_order";
     assert_eq!(run(others), AssertionStatus::Held);
@@ -184,7 +184,7 @@ fn churn_continues_in_later_incarnation() {
         injected_faults: [0].into(),
         ..InstanceConfig::all_nodes(3, 1)
     };
-    let mut engine = scenarios::run::real_time_engine(&scenario, part, None);
+    let mut engine = run::real_time_engine(&scenario, part, None);
     let second = BootState { incarnation: 1, ..BootState::initial(node) };
     engine.start(&[second]).expect("the second incarnation should start");
     while let Some(next) = engine.next_at().filter(|next| *next <= at(2_500)) {
@@ -203,7 +203,7 @@ fn joining_nodes_use_no_state_before_they_join() {
             faults: [{faults}], stop: (at: "1600ms", when: Never)"#
         ));
         let scenario = scenario.expect("the scenario should be valid");
-        scenarios::run::run(&scenario, RunOptions::default()).state_bytes
+        run::run(&scenario, RunOptions::default()).state_bytes
     };
     let (without_fault, with_fault) = (state(""), state(r#"Join(node: 100..=499, at: "1500ms")"#));
     assert!(

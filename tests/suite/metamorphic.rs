@@ -5,11 +5,9 @@ use std::path::Path;
 
 use builtin::builtin_registry;
 use engine::sim::ExplorationProgress;
-use scenarios::format::Trust;
-use scenarios::format::{AssertionClass, AssertionKind, Overrides, Scenario, Sources, read};
-use scenarios::run::Verdict;
-use scenarios::run::{AssertionResult, AssertionStatus, Run};
-use scenarios::search::{ScenarioLoader, default_bounds, explore};
+use format::{AssertionClass, AssertionKind, Overrides, Scenario, Sources, Trust, read};
+use run::{AssertionResult, AssertionStatus, Run, Verdict};
+use search::{ScenarioLoader, default_bounds, explore};
 
 use crate::golden::{library_runs, run_unexplained};
 

@@ -4,12 +4,11 @@ use std::collections::BTreeMap;
 
 use builtin::builtin_registry;
 use engine::trace::TraceEventKind;
+use format::{Overrides, Scenario, Sources, read};
 use kernel::id::NodeId;
 use kernel::random::{DrawKey, Purpose};
 use kernel::time::{SimDuration, SimTime};
-use scenarios::format::{Overrides, Scenario, Sources, read};
-use scenarios::run::evaluate;
-use scenarios::run::{Run, RunOptions, run};
+use run::{Run, RunOptions, evaluate, run};
 
 const MS: u64 = 1_000_000;
 const MULTICAST: &str = r#"workload: [(at: "0s", node: 0, do: Multicast("m"))]"#;
@@ -332,7 +331,7 @@ fn retransmissions_stop_on_a_lossless_path_of_any_length() {
             workload: [(every: "1s", count: 200, node: 0, do: Send(1, "m"))],
             expect: ["count(link_retransmitted) after 100s == 0"], stop: (at: "300s", when: Never)"#
         ));
-        assert_eq!(run.verdict, scenarios::run::Verdict::Pass, "{latency}");
+        assert_eq!(run.verdict, run::Verdict::Pass, "{latency}");
     }
 }
 
@@ -497,13 +496,12 @@ fn consecutive_partitions_suspend_deadlines_like_one() {
             workload: [(at: "1ms", node: 0, do: Multicast("x"))], expect: ["eventually validity within 10ms"])"#,
             faults.join(", ")
         );
-        let run = crate::golden::run_unexplained(&scenarios::testing::parse(
+        let run = crate::golden::run_unexplained(&run::testing::parse(
             builtin::builtin_registry(),
             &text,
         ));
         assert!(
-            run.verdict == scenarios::run::Verdict::Pass
-                && run.faults.iter().all(|it| it.fired == 1),
+            run.verdict == run::Verdict::Pass && run.faults.iter().all(|it| it.fired == 1),
             "{parts}"
         );
     }

@@ -8,8 +8,8 @@ use kernel::id::NodeId;
 use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
-use scenarios::run::{RunOptions, Verdict, evaluate};
-use scenarios::testing::parse;
+use run::testing::parse;
+use run::{RunOptions, Verdict, evaluate};
 
 use crate::golden::run_unexplained;
 
@@ -83,7 +83,7 @@ fn only_requested_equal_payloads_let_a_duplicate_hide_a_loss() {
         let scenario = parse(builtin_registry(), &text);
         let run = run_unexplained(&scenario);
         assert_eq!(
-            (run.verdict, scenarios::marks::limits(&scenario, &run).is_empty()),
+            (run.verdict, run::model_limits(&scenario, &run).is_empty()),
             (verdict, numbered)
         );
     }

@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 
 use builtin::builtin_registry;
 use engine::trace::TraceEventKind;
+use format::{Overrides, Sources, read};
 use kernel::id::NodeId;
-use scenarios::format::{Overrides, Sources, read};
-use scenarios::run::{AssertionStatus, Playback, RunOptions, inspect, playback, run};
-use scenarios::testing::parse;
+use run::testing::parse;
+use run::{AssertionStatus, Playback, RunOptions, inspect, playback, run};
 
 /// Returns the playback of a run in which the sender crashes after sending to node 1, and node 1 does not relay.
 fn example_playback() -> Playback {
@@ -127,7 +127,7 @@ fn excerpt_is_a_part_of_the_full_trace() {
     let scenario = parse(builtin_registry(), text);
     let full = playback(&scenario, None).unwrap().trace;
     let center = kernel::time::SimTime::from_nanos(1_000_000_000);
-    let part = scenarios::run::excerpt(&scenario, center, 20).trace;
+    let part = run::excerpt(&scenario, center, 20).trace;
     let middle = full.events.partition_point(|it| it.at < center);
     let expected = full.events.iter().enumerate().filter(|(index, it)| {
         (middle - 10..middle + 10).contains(index)

@@ -3,9 +3,8 @@
 use std::ops::ControlFlow;
 
 use builtin::builtin_registry;
-use scenarios::format::Trust;
-use scenarios::format::{Overrides, Scenario, Sources, read};
-use scenarios::search::{Chaos, FaultFamily, ScenarioLoader, Search, SearchSeeds};
+use format::{Overrides, Scenario, Sources, Trust, read};
+use search::{Chaos, FaultFamily, ScenarioLoader, Search, SearchSeeds};
 
 use crate::golden::all_files;
 

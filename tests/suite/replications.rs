@@ -3,8 +3,8 @@
 use std::path::Path;
 
 use builtin::builtin_registry;
-use scenarios::format::{Overrides, Scenario, Sources, TraceLevel, read};
-use scenarios::run::Replications;
+use format::{Overrides, Scenario, Sources, TraceLevel, read};
+use run::Replications;
 
 use crate::golden::library_runs;
 

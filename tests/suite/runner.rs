@@ -2,13 +2,13 @@
 
 use std::sync::atomic::{AtomicU32, Ordering};
 
+use format::{Overrides, Sources, read};
 use kernel::prelude::*;
 use kernel::text::Text;
 use multicast::{BestEffort, Deliver, Multicast, MulticastPort};
-use scenarios::format::{Overrides, Sources, read};
-use scenarios::registry::Registry;
-use scenarios::run::{AssertionStatus, Run, RunOptions, Verdict, run};
-use scenarios::search::{Chaos, Search};
+use registry::Registry;
+use run::{AssertionStatus, Run, RunOptions, Verdict, run};
+use search::{Chaos, Search};
 
 use crate::search::scenario_loader;
 
@@ -262,7 +262,7 @@ fn run_builtin(text: &str) -> Run {
     let file = sources.add("builtin.ron", text);
     let parsed = read(&sources, file, &Overrides::default(), builtin::builtin_registry().entries());
     let scenario = parsed.scenario.unwrap_or_else(|| panic!("{:?}", parsed.diagnostics));
-    scenarios::run::run(&scenario, RunOptions::default())
+    run::run(&scenario, RunOptions::default())
 }
 
 fn run_eager_multicast(extra_fields: &str) -> Run {

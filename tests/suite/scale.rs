@@ -1,7 +1,7 @@
 //! The largest library scenarios, which need an optimized build.
 
 use builtin::builtin_registry;
-use scenarios::testing::{is_large, runs};
+use run::testing::{is_large, runs};
 
 use crate::golden::all_files;
 

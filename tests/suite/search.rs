@@ -4,12 +4,11 @@ use std::ops::ControlFlow;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use builtin::builtin_registry;
+use format::{FaultKind, FaultSpec, Overrides, Scenario, Sources, Timing, Trust, read};
 use kernel::property::{Violation, ViolationKind};
-use scenarios::format::{
-    FaultKind, FaultSpec, Overrides, RegistryEntry, Scenario, Sources, Timing, Trust, read,
-};
-use scenarios::run::{RunOptions, run};
-use scenarios::search::{
+use registry::RegistryEntry;
+use run::{RunOptions, run};
+use search::{
     Chaos, Failure, FaultFamily, ScenarioLoader, Search, SearchSeeds, ShrinkOptions, shrink,
 };
 

@@ -7,12 +7,11 @@ use std::ops::ControlFlow;
 use std::path::Path;
 
 use builtin::builtin_registry;
+use format::{Overrides, Sources};
 use proptest::prelude::*;
-use scenarios::format::{Overrides, Sources};
-use scenarios::storage::OutputPath;
-use scenarios::sweep::{
-    self, BuildSelection, MergedSweep, Plan, RunRow, Shard, ShardError, ShardFile,
-};
+use run::Shard;
+use run::storage::OutputPath;
+use sweep::{BuildSelection, MergedSweep, Plan, RunRow, ShardError, ShardFile};
 use tempfile::TempDir;
 
 /// A cheap sweep that uses every feature: two axes, a condition, randomness, a requested metric and a goal.
@@ -464,4 +463,32 @@ fn fields_can_be_sweep_axes() {
     let mut found: Vec<_> = merged.rows.iter().map(latency_and_duration).collect();
     found.dedup();
     assert_eq!(found, [["1ms", "2000000"], ["5ms", "6000000"]]);
+}
+
+#[test]
+fn the_size_of_a_sweep_plan_is_limited() {
+    let error = |sweep: &str| {
+        let fields = format!("params: {{\"a\": 1, \"b\": 1, \"c\": \"x\"}}, sweep: ({sweep})");
+        let mut sources = format::Sources::new();
+        let text = format!("(name: \"s\", nodes: 2, protocol: PushGossip, {fields})");
+        let file = sources.add("s.ron", text);
+        let overrides = format::Overrides::default();
+        let plan = sweep::plan(
+            &mut sources,
+            file,
+            &overrides,
+            &[None],
+            builtin::builtin_registry().entries(),
+        );
+        plan.map(drop).unwrap_err().remove(0).title
+    };
+    assert_eq!(
+        error("vary: {\"a\": 1..=1000}, seeds: 1000000"),
+        "this sweep has 1000000000 runs, and the limit is 10000000"
+    );
+    let long_value = "x".repeat(100_000);
+    assert_eq!(
+        error(&format!("vary: {{\"a\": 1..=1000, \"b\": 1..=1000, \"c\": [\"{long_value}\"]}}")),
+        "the 1000000 points of this sweep need more than 1 GiB of memory"
+    );
 }

@@ -4,10 +4,10 @@ use crate::imports::{root, rust_sources};
 
 /// Packages, and the directories of their tests that `.ci/slow` compiles.
 const SLOW_TIER: [(&str, &str); 6] = [
-    ("stormglass-rpc", "protocols/rpc/src"),
+    ("stormglass-history", "scenarios/history/src"),
     ("stormglass-commands", "commands/src"),
     ("stormglass", "cli/tests/cli"),
-    ("stormglass-scenarios", "scenarios/src"),
+    ("stormglass-format", "scenarios/format/src"),
     ("stormglass-tests", "tests/suite"),
     ("stormglass-udp", "udp/runtime/src"),
 ];
@@ -49,7 +49,8 @@ fn every_ignored_test_is_in_a_tier() {
 /// A crate without examples disables its doctests, because looking for them takes seconds.
 #[test]
 fn no_doctest_is_disabled() {
-    let crates = ["adapter", "commands/src", "playground", "protocols", "sim-core", "udp"];
+    let crates =
+        ["adapter", "commands/src", "playground", "protocols", "scenarios", "sim-core", "udp"];
     for (path, text) in crates.iter().flat_map(|it| rust_sources(&root().join(it))) {
         let manifest =
             path.ancestors().find_map(|it| std::fs::read_to_string(it.join("Cargo.toml")).ok());
@@ -68,7 +69,7 @@ fn no_doctest_is_disabled() {
 #[test]
 fn each_stage_of_a_run_imports_only_earlier_ones() {
     const STAGES: [&str; 4] = ["plan", "execute", "judge", "diagnose"];
-    let root = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../../scenarios/src/run");
+    let root = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../../scenarios/run/src");
     for (index, stage) in STAGES.iter().enumerate() {
         for file in std::fs::read_dir(root.join(stage)).unwrap().map(|it| it.unwrap().path()) {
             let text = std::fs::read_to_string(&file).unwrap_or_default();
@@ -76,11 +77,11 @@ fn each_stage_of_a_run_imports_only_earlier_ones() {
                 if file.ends_with("mod.rs") { "use super::" } else { "use super::super::" };
             let imports = text
                 .lines()
-                .filter_map(|it| it.strip_prefix("use crate::run::").or(it.strip_prefix(parent)));
+                .filter_map(|it| it.strip_prefix("use crate::").or(it.strip_prefix(parent)));
             for import in imports {
                 let is_allowed = STAGES[..=index]
                     .iter()
-                    .chain(&["step", "policy"])
+                    .chain(&["step", "policy", "metrics"])
                     .any(|it| import.starts_with(it));
                 assert!(is_allowed, "{}: {import}", file.display());
             }

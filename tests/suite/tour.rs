@@ -4,7 +4,7 @@
 use std::fs;
 use std::path::Path;
 
-use scenarios::testing::runs;
+use run::testing::runs;
 
 #[path = "../tour/acked.rs"]
 mod acked;

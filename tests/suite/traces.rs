@@ -4,10 +4,10 @@ use std::io::{self, Write};
 
 use builtin::builtin_registry;
 use engine::trace::text;
+use format::{Overrides, Scenario, Sources, read};
 use kernel::canonical::StableHasher;
-use scenarios::format::{Overrides, Scenario, Sources, read};
-use scenarios::run::{Run, RunOptions};
-use scenarios::storage::trace::{TraceHeader, TraceReader, TraceWriter};
+use run::storage::trace::{TraceHeader, TraceReader, TraceWriter};
+use run::{Run, RunOptions};
 
 use crate::golden::library_runs;
 
@@ -28,7 +28,7 @@ fn scenario(extra_fields: &str) -> Scenario {
 fn run_streaming(scenario: &Scenario) -> (Run, Vec<u8>) {
     let header = TraceHeader::new(scenario, String::new());
     let mut writer = TraceWriter::new(Vec::new(), &header).expect("writing to a Vec cannot fail");
-    let run = scenarios::run::evaluate_into(scenario, RunOptions::default(), &mut writer);
+    let run = run::evaluate_into(scenario, RunOptions::default(), &mut writer);
     let bytes = writer.finish(run.fingerprint).expect("writing to a Vec cannot fail");
     (run, bytes)
 }
@@ -92,12 +92,12 @@ fn run_continues_after_trace_write_error() {
     let header = TraceHeader::new(&scenario, String::new());
     let mut writer =
         TraceWriter::new(LimitedWriter(1_000), &header).expect("the header should fit");
-    let run = scenarios::run::evaluate_into(&scenario, RunOptions::default(), &mut writer);
+    let run = run::evaluate_into(&scenario, RunOptions::default(), &mut writer);
     let error = writer.finish(run.fingerprint).map(|_| ());
     assert_eq!(
         error.expect_err("the write should fail when the disk is full").kind(),
         io::ErrorKind::StorageFull
     );
-    let complete = scenarios::run::run(&scenario, RunOptions::default());
+    let complete = run::run(&scenario, RunOptions::default());
     assert_eq!(run.fingerprint, complete.fingerprint);
 }

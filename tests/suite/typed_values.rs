@@ -3,8 +3,8 @@
 use engine::sim::{ScriptedTimers, Setup, Sim};
 use engine::trace::TraceEventKind;
 use kernel::prelude::*;
-use scenarios::run::{RunOptions, run};
-use scenarios::testing::parse;
+use run::testing::parse;
+use run::{RunOptions, run};
 
 #[macros::payload]
 #[derive(Copy)]
@@ -38,7 +38,7 @@ fn only_a_declared_tick_escapes_the_timer_script() {
     assert_eq!(Sim::new(setup(), |_| OneTimer::<true>).run().counters.timers, 1);
 }
 
-fn record(fields: &str) -> scenarios::run::Run {
+fn record(fields: &str) -> run::Run {
     let text = format!("Scenario(name: \"a\", nodes: 2, protocol: BestEffortMulticast, {fields})");
     run(
         &parse(builtin::builtin_registry(), &text),

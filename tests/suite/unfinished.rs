@@ -3,11 +3,11 @@
 use std::ops::ControlFlow;
 
 use builtin::builtin_registry;
+use format::{AssertionKind, Overrides, Sources};
 use kernel::property::{MetricKind, MetricUnit, Windowing};
-use scenarios::format::{AssertionKind, Overrides, Sources};
-use scenarios::run::AssertionStatus;
-use scenarios::sweep::{self, SweepVerdict};
-use scenarios::testing::parse;
+use run::AssertionStatus;
+use run::testing::parse;
+use sweep::SweepVerdict;
 
 use crate::golden::run_unexplained;
 
@@ -215,7 +215,7 @@ fn an_event_limit_does_not_decide_a_level() {
             workload: [(every: "10ms", count: 50, do: Call("api.get"))], stop: (events: {events}))"#
         );
         let run = run_unexplained(&parse(builtin_registry(), &text));
-        assert_eq!(run.verdict, scenarios::run::Verdict::Inconclusive, "{events} events");
+        assert_eq!(run.verdict, run::Verdict::Inconclusive, "{events} events");
     }
 }
 

@@ -1,8 +1,8 @@
 //! Assertions over a time window, and reports of stale reads.
 
 use builtin::builtin_registry;
-use scenarios::format::{Overrides, Sources, read};
-use scenarios::run::{Run, RunOptions, Verdict};
+use format::{Overrides, Sources, read};
+use run::{Run, RunOptions, Verdict};
 
 fn run(text: &str) -> Run {
     let mut sources = Sources::new();
@@ -10,7 +10,7 @@ fn run(text: &str) -> Run {
     let parsed = read(&sources, file, &Overrides::default(), builtin_registry().entries());
     let diagnostics = &parsed.diagnostics;
     let scenario = parsed.scenario.unwrap_or_else(|| panic!("{diagnostics:?}\n{text}"));
-    scenarios::run::run(&scenario, RunOptions::default())
+    run::run(&scenario, RunOptions::default())
 }
 
 /// Runs gossip among 10 nodes, with one multicast every 100 ms.

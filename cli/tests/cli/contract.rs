@@ -202,7 +202,7 @@ fn concurrent_identical_runs_share_a_run_directory() {
         let output = run.wait_with_output().expect("waiting for the process should succeed");
         assert_eq!(output.status.code(), Some(0), "{output:?}");
     }
-    let latest = scenarios::storage::run_directory::latest(directory.path());
+    let latest = run::storage::run_directory::latest(directory.path());
     let files = fs::read_dir(&latest).expect("the run directory should be readable");
     let names = files.map(|file| {
         file.expect("the directory entry should be readable").file_name().into_string()

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use scenarios::storage::run_directory::latest;
+use run::storage::run_directory::latest;
 use tempfile::TempDir;
 
 use crate::common::{library_dir, run_combined, run_successfully, temp_dir};

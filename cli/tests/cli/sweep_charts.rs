@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 
-use scenarios::storage::run_directory::latest;
+use run::storage::run_directory::latest;
 use viz::results::{ChartSpec, Results, charts};
 use viz::{Body, Theme, Unit};
 

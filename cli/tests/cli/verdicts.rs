@@ -3,7 +3,7 @@
 use std::fs;
 use std::process::Stdio;
 
-use scenarios::storage::run_directory::latest;
+use run::storage::run_directory::latest;
 use tempfile::TempDir;
 
 use crate::common::{copy_dir, repository_root, run_combined, stormglass, temp_dir};

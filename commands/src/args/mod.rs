@@ -10,9 +10,9 @@ use std::str::FromStr;
 
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use clap::{Args, ValueEnum};
+use format::read_bytes;
 use kernel::time::SimDuration;
-use scenarios::format::read_bytes;
-use scenarios::sweep::Shard;
+use run::Shard;
 
 use crate::error::Error;
 

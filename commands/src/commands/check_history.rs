@@ -5,11 +5,9 @@ use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueEnum};
+use history::{HistoryReport, InitialValue, Isolation, IsolationVerdict, TransactionReport};
 use kernel::summary::pluralize;
-use scenarios::history::{
-    self, HistoryReport, InitialValue, Isolation, IsolationVerdict, TransactionReport,
-};
-use scenarios::registry::Registry;
+use registry::Registry;
 
 use crate::error::Error;
 use crate::exit::Exit;

@@ -4,10 +4,10 @@ use std::path::PathBuf;
 
 use clap::Args;
 use engine::trace::{Trace, TraceEvent, first_difference};
+use format::Trust;
 use kernel::id::NodeId;
 use playground::LoadedRun;
-use scenarios::format::Trust;
-use scenarios::registry::Registry;
+use registry::Registry;
 
 use crate::error::Error;
 use crate::exit::Exit;

@@ -7,17 +7,15 @@ use std::time::{Duration, Instant};
 
 use clap::Args;
 use engine::sim::{Bounds, Exploration, ExplorationEnd, ExplorationProgress};
+use format::{AssertionClass, Scenario, Sources, Trust, format_size, format_size_rounded};
 use kernel::summary::pluralize;
 use kernel::time::SimDuration;
-use scenarios::format::Trust;
-use scenarios::format::{AssertionClass, Scenario, Sources, format_size, format_size_rounded};
-use scenarios::registry::Registry;
-use scenarios::run::Verdict;
-use scenarios::search::{
+use registry::Registry;
+use run::Verdict;
+use run::storage::{OutputPath, run_directory};
+use search::{
     ExploredScenario, ExploredStatus, Failure, default_bounds, explore as explore_scenario,
 };
-use scenarios::storage::OutputPath;
-use scenarios::storage::run_directory;
 
 use crate::args::{OverrideArgs, parse_duration, parse_size};
 use crate::error::Error;

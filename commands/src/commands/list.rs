@@ -4,8 +4,7 @@ use std::iter::once;
 
 use clap::{Args, ValueEnum};
 use comfy_table::{ColumnConstraint, ContentArrangement, Table, Width, presets};
-use scenarios::marks;
-use scenarios::registry::Registry;
+use registry::{Registry, marks};
 
 use crate::args::export_format::ExportFormat;
 use crate::error::Error;
@@ -81,7 +80,7 @@ pub fn list(out: Console, registry: &Registry, args: &ListArgs) -> Result<Exit, 
                 .metrics()
                 .into_iter()
                 .map(|info| [info.name, info.description])
-                .chain([["count(MARK)", scenarios::metrics::MARK_COUNT.description]]),
+                .chain([["count(MARK)", registry::metrics::MARK_COUNT.description]]),
         ),
         Category::Marks => format_marks(registry, layout),
         Category::Scenarios => format_scenarios(registry),
@@ -105,7 +104,7 @@ fn format_scenarios(registry: &Registry) -> String {
             directory = file.directory();
             text.push_str(&format!("{directory}\n"));
         }
-        text.push_str(&format!("  {name:<width$}  {}\n", file.summary()));
+        text.push_str(&format!("  {name:<width$}  {}\n", format::scenario_summary(file)));
     }
     text.push_str(
         "\n`stormglass run NAME` runs a scenario, and `stormglass new scenario --copy NAME` copies it.\n",

@@ -6,11 +6,11 @@ use std::collections::BTreeMap;
 use std::io;
 use std::ops::Range;
 
+use format::editor::LanguageService;
+use format::{Overrides, Severity, validate};
 use lsp_server::{ErrorCode, Message, Notification, Request, Response};
 use percent_encoding::percent_decode_str;
-use scenarios::editor::LanguageService;
-use scenarios::format::{Overrides, Severity, validate};
-use scenarios::registry::Registry;
+use registry::Registry;
 use serde_json::{Value, json};
 
 use crate::error::Error;
@@ -102,7 +102,7 @@ impl Server<'_> {
         let path = uri
             .strip_prefix(if cfg!(windows) { "file:///" } else { "file://" })
             .unwrap_or_default();
-        let mut sources = self.registry.sources();
+        let mut sources = format::library_sources(self.registry);
         let file = sources.add(percent_decode_str(path).decode_utf8_lossy(), text);
         let diagnostics = validate(&sources, file, &Overrides::default(), self.registry.entries());
         diagnostics.into_iter().map(|it| {

@@ -6,9 +6,9 @@ use std::path::{Path, PathBuf};
 use clap::{Args, ValueEnum, value_parser};
 use external::Mode;
 use external::maelstrom::{Topology, Workload};
-use scenarios::format::Trust;
-use scenarios::registry::Registry;
-use scenarios::storage::OutputPath;
+use format::Trust;
+use registry::Registry;
+use run::storage::OutputPath;
 
 use super::run::{RunArgs, run};
 use super::trace::{TraceArgs, trace};

@@ -15,9 +15,9 @@ use kernel::port_spec::Correlation;
 use kernel::protocol::StateSummary;
 use kernel::protocol_spec::{ForeignPanic, Terminal};
 use kernel::time::SimTime;
-use scenarios::registry::Registry;
-use scenarios::run::{EncodedObservation, RecordedObservation};
-use scenarios::script::{FaultHandle, PortEvent, ScriptError, Session};
+use registry::{PortEvent, Registry};
+use run::{EncodedObservation, RecordedObservation};
+use search::script::{FaultHandle, ScriptError, Session};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -192,7 +192,7 @@ impl Server {
     fn collect_outputs(&mut self, session: &mut Session) {
         for RecordedObservation { moment, observation } in session.take_observations() {
             let Some(PortEvent { correlation, indication }) =
-                PortEvent::new(session.scenario(), &observation)
+                PortEvent::new(&session.scenario().protocol.entry, &observation)
             else {
                 continue;
             };

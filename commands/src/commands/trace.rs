@@ -5,13 +5,12 @@
 use std::fmt::Write;
 use std::path::PathBuf;
 
-use crate::saved::directory::inspect_scenario;
 use clap::{Args, ValueEnum};
 use engine::trace::clocks::{LamportTimestamp, LogicalTimestamp, VectorTimestamp, timestamps};
 use engine::trace::{Trace, TraceEvent, causes};
-use scenarios::registry::Registry;
-use scenarios::storage::run_directory::{self, open_trace};
-use scenarios::storage::trace::TraceHeader;
+use registry::Registry;
+use run::storage::run_directory::{self, open_trace};
+use run::storage::trace::TraceHeader;
 
 use crate::args::event_filter::EventFilter;
 use crate::build_id::note_if_other_build;
@@ -19,6 +18,7 @@ use crate::error::Error;
 use crate::exit::Exit;
 use crate::output::console::{Console, sanitize};
 use crate::output::event::format_event;
+use crate::saved::directory::inspect_scenario;
 use crate::saved::trace::{load_trace, missing_event, stream_trace};
 
 /// The maximum number of nodes in the legend.

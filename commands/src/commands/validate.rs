@@ -3,12 +3,11 @@
 use std::path::PathBuf;
 
 use clap::{Args, ValueEnum};
-use scenarios::format::Trust;
-use scenarios::format::{
-    Overrides, Severity, render_diagnostic, render_diagnostic_json, render_diagnostic_line,
+use format::{
+    Overrides, Severity, Trust, render_diagnostic, render_diagnostic_json, render_diagnostic_line,
     validate as check,
 };
-use scenarios::registry::Registry;
+use registry::Registry;
 
 use crate::error::Error;
 use crate::exit::Exit;
@@ -61,7 +60,7 @@ pub fn validate(
             }
             Err(error) => return Err(error),
         };
-        let mut sources = registry.sources();
+        let mut sources = format::library_sources(registry);
         let file = sources.add_with_trust(path.display().to_string(), text, received);
         for diagnostic in check(&sources, file, &Overrides::default(), registry.entries()) {
             match diagnostic.severity {

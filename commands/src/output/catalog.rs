@@ -2,10 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use format::confidentiality;
 use kernel::property::{PropertyInfo, PropertyKind};
-use scenarios::confidentiality;
-use scenarios::format::RegistryEntry;
-use scenarios::registry::Registry;
+use registry::{Registry, RegistryEntry};
 
 use crate::output::reference::Reference;
 

@@ -2,12 +2,12 @@
 
 use std::path::Path;
 
+use run::storage::OutputPath;
 use viz::{Chart, Theme};
 
 use crate::error::Error;
 use crate::output::console::Console;
 use crate::output::write::write_file;
-use scenarios::storage::OutputPath;
 
 /// Pixels per chart unit in a PNG, for high-density screens and print.
 pub const PNG_SCALE: u32 = 2;

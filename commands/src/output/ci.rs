@@ -5,10 +5,10 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 
 use clap::Args;
+use format::{SourceSpan, Sources};
 use quick_xml::Writer;
 use quick_xml::events::{BytesDecl, BytesText, Event};
-use scenarios::format::{SourceSpan, Sources};
-use scenarios::storage::OutputPath;
+use run::storage::OutputPath;
 use serde::{Deserialize, Serialize};
 
 use crate::error::Error;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use kernel::summary::pluralize;
-use scenarios::search::{FaultFamily, SearchReport};
+use search::{FaultFamily, SearchReport};
 
 /// The number of conclusive runs below which a search is weak evidence.
 pub const FEW_RUNS: u64 = 50;

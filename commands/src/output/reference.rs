@@ -1,7 +1,7 @@
 //! Reference documentation for scenario fields, as printed by `explain` and `list`.
 
-use scenarios::format::{FaultEnd, FaultStart, FieldDoc, describe, fault_kinds};
-use scenarios::registry::Registry;
+use format::{FaultEnd, FaultStart, FieldDoc, describe, fault_kinds};
+use registry::Registry;
 
 use crate::output::console::wrap_words;
 

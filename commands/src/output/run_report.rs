@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use engine::sim::StopReason;
 use engine::trace::format_fingerprint;
-use scenarios::format::{LinkGuarantee, Scenario, Sources, format_size_rounded};
-use scenarios::registry::NodeKind;
-use scenarios::run::{AssertionResult, AssertionStatus, ExplanationStep, Run, Verdict};
+use format::{Scenario, Sources, format_size_rounded};
+use registry::{LinkGuarantee, NodeKind};
+use run::{AssertionResult, AssertionStatus, ExplanationStep, Run, Verdict};
 
 use crate::output::console::{Console, Style, sanitize};
 use crate::shell::{program_name, shell_quote};
@@ -336,16 +336,16 @@ impl<'a> RunReport<'a> {
                     .name_of(client.node.0)
                     .unwrap_or_else(|| format!("node {}", client.node.0)),
                 client.duration.rounded(),
-                scenarios::run::format_instant(client.since)
+                run::format_instant(client.since)
             )?;
         }
-        for limit in scenarios::marks::limits(scenario, run) {
+        for limit in run::model_limits(scenario, run) {
             writeln!(text, "  note: {limit}")?;
         }
         let limit = match run.stop_reason {
             // A real run can also be stopped by hand before that time.
             StopReason::Time
-                if scenario.stop.when == scenarios::format::StopWhen::Quiescent
+                if scenario.stop.when == format::StopWhen::Quiescent
                     && run.metrics.virtual_time_ns >= scenario.stop.at.as_nanos() =>
             {
                 Some(format!(
@@ -372,7 +372,7 @@ impl<'a> RunReport<'a> {
                 };
                 Some(format!(
                     "{label_text}; the memory limit is {} (raise it with `--set stop.memory=..`)",
-                    scenarios::format::format_size(limit_bytes)
+                    format::format_size(limit_bytes)
                 ))
             }
             _ => None,

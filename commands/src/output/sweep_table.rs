@@ -3,12 +3,12 @@
 use comfy_table::{CellAlignment, ContentArrangement, Table, presets};
 use engine::sim::StopReason;
 use kernel::summary::pluralize;
-use scenarios::metrics::BACKGROUND_SENDS;
-use scenarios::sweep::{
+use registry::metrics::BACKGROUND_SENDS;
+use stats::Mean;
+use sweep::{
     LINK_OVERHEAD, RunRow, SweepAssertionResult, SweepDescription, SweepPoint, SweepVerdict,
     UnmetAssertion, VerdictCounts, group_by_point,
 };
-use stats::Mean;
 use viz::Unit;
 
 use crate::exit::Exit;
@@ -113,11 +113,11 @@ pub fn format_table(description: &SweepDescription, rows: &[RunRow], out: Consol
             "ended at an event limit, a memory limit or a panic, so their metrics are incomplete",
         ),
         (
-            positive(scenarios::sweep::UNFINISHED),
+            positive(sweep::UNFINISHED),
             "had operations that did not finish, which their ratios and latencies omit",
         ),
         (
-            positive(scenarios::sweep::BLOCKED),
+            positive(sweep::BLOCKED),
             "had blocked closed-loop clients, whose missing requests their ratios and latencies omit (coordinated omission)",
         ),
         (positive("no_channel"), "addressed non-neighbors, and those messages were not sent"),

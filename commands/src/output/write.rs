@@ -4,8 +4,8 @@ use std::fs::{self, File};
 use std::io::Read;
 use std::path::Path;
 
-use scenarios::storage::OutputPath;
-use scenarios::storage::bundle::MANIFEST_FILE;
+use run::storage::OutputPath;
+use run::storage::bundle::MANIFEST_FILE;
 use viz::export::{csv, shiviz};
 
 use crate::error::Error;

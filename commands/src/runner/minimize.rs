@@ -6,9 +6,9 @@ use std::path::Path;
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
-use scenarios::format::{FAILURES_EXTENSION, Scenario, Trust};
-use scenarios::search::{Failure, MinimizedScenario, ScenarioLoader, ShrinkOptions, shrink};
-use scenarios::storage::OutputPath;
+use format::{FAILURES_EXTENSION, Scenario, Trust};
+use run::storage::OutputPath;
+use search::{Failure, MinimizedScenario, ScenarioLoader, ShrinkOptions, shrink};
 
 use crate::args::OverrideArgs;
 use crate::error::Error;

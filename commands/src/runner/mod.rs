@@ -10,12 +10,13 @@ use std::time::Instant;
 
 use clap::Args;
 use engine::trace::format_fingerprint;
+use format::{Scenario, Sources, TraceLevel as Level, format_size};
+use kernel::property::MetricUnit;
 use kernel::protocol_spec::Terminal;
-use scenarios::format::{MetricUnit, Scenario, Sources, TraceLevel as Level, format_size};
-use scenarios::run::{Run, RunOptions, TooManyFaulty, Verdict};
-use scenarios::storage::json;
-use scenarios::storage::run_directory::{self, RunFiles, SavedRun, TraceFile};
-use scenarios::storage::trace::TraceHeader;
+use run::storage::json;
+use run::storage::run_directory::{self, RunFiles, SavedRun, TraceFile};
+use run::storage::trace::TraceHeader;
+use run::{Run, RunOptions, TooManyFaulty, Verdict};
 
 use crate::args::{OverrideArgs, parse_size};
 use crate::build_id::build_id;
@@ -136,7 +137,7 @@ pub fn run_all(
         // The explanations take many more simulations, and they can reveal that the run is nondeterministic.
         print_verdicts(&run);
         let verdict = run.verdict;
-        scenarios::run::diagnose(scenario, &mut run);
+        run::diagnose(scenario, &mut run);
         if run.verdict != verdict {
             print_verdicts(&run);
         }
@@ -334,7 +335,7 @@ fn format_metric(scenario: &Scenario, run: &Run, metric: &str) -> String {
 
 /// Runs a scenario and prints its report, without writing a run directory.
 pub fn run_without_saving(out: Console, sources: &Sources, scenario: &Scenario) -> Exit {
-    let run = scenarios::run::run(scenario, RunOptions::default());
+    let run = run::run(scenario, RunOptions::default());
     out.print(RunReport::new(sources, scenario, &run, &RunName::default()).render(out, None));
     run.verdict.into()
 }
@@ -347,22 +348,22 @@ fn run_with_trace(
     args: &RunnerArgs,
 ) -> (Run, io::Result<Option<TraceFile>>) {
     if matches!(scenario.trace, Level::Off | Level::Summary) {
-        return (scenarios::run::evaluate(scenario, options), Ok(None));
+        return (run::evaluate(scenario, options), Ok(None));
     }
     let header = TraceHeader::new(scenario, run_report::format_params(scenario));
     match TraceFile::create(&args.runs_dir, &run_directory::id(scenario), &header) {
         Ok(mut file) => {
             file.set_size_limit(args.trace_limit);
             let run = if options.check_determinism {
-                let run = scenarios::run::evaluate(scenario, options);
+                let run = run::evaluate(scenario, options);
                 run.trace.iter().for_each(|trace| file.write_trace(trace));
                 run
             } else {
-                scenarios::run::evaluate_into(scenario, options, file.sink())
+                run::evaluate_into(scenario, options, file.sink())
             };
             (run, Ok(Some(file)))
         }
-        Err(error) => (scenarios::run::evaluate(scenario, options), Err(error)),
+        Err(error) => (run::evaluate(scenario, options), Err(error)),
     }
 }
 

@@ -1,12 +1,11 @@
 //! `stormglass run --snapshot`: compares the trace of a run with a file in insta's snapshot format.
 
-use std::fs;
-use std::io;
 use std::path::Path;
+use std::{fs, io};
 
-use scenarios::format::Scenario;
-use scenarios::snapshot::{FULL_LINES, Snapshot, trace_lines};
-use scenarios::storage::OutputPath;
+use format::Scenario;
+use run::snapshot::{FULL_LINES, Snapshot, trace_lines};
+use run::storage::OutputPath;
 use similar::TextDiff;
 
 use crate::error::Error;

@@ -1,24 +1,16 @@
 //! Unpacks bundles, and verifies their results by re-executing them.
 
-use std::fs;
-use std::io;
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 
 use engine::trace::format_fingerprint;
-use scenarios::format::TraceLevel as Level;
-use scenarios::format::Trust;
-use scenarios::registry::Registry;
-use scenarios::run::RunOptions;
-use scenarios::run::evaluate;
-use scenarios::run::{diagnose, evaluate_into};
-use scenarios::storage::OutputPath;
-use scenarios::storage::bundle::{
-    BundleManifest, has_recordings, is_bundle, read_manifest, unpack,
-};
-use scenarios::storage::json;
-use scenarios::storage::run_directory;
-use scenarios::storage::run_directory::{RunFiles, TraceFile};
-use scenarios::storage::trace::TraceHeader;
+use format::{TraceLevel as Level, Trust};
+use registry::Registry;
+use run::storage::bundle::{BundleManifest, has_recordings, is_bundle, read_manifest, unpack};
+use run::storage::run_directory::{RunFiles, TraceFile};
+use run::storage::trace::TraceHeader;
+use run::storage::{OutputPath, json, run_directory};
+use run::{RunOptions, diagnose, evaluate, evaluate_into};
 use serde_json::Value;
 
 use crate::build_id::build_id;

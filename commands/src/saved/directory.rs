@@ -3,9 +3,9 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use scenarios::format::{Overrides, ReadResult, Scenario, Sources, Trust, read};
-use scenarios::registry::Registry;
-use scenarios::storage::run_directory::RESOLVED;
+use format::{Overrides, ReadResult, Scenario, Sources, Trust, read};
+use registry::Registry;
+use run::storage::run_directory::RESOLVED;
 
 use crate::error::Error;
 use crate::files;
@@ -37,7 +37,7 @@ pub fn load_with_overrides(
     overrides: impl FnOnce(&mut Sources) -> Overrides,
 ) -> Result<(Sources, Scenario), Error> {
     let text = files::read_scenario(registry, path)?;
-    let mut sources = registry.sources();
+    let mut sources = format::library_sources(registry);
     let file = sources.add_with_trust(path.display().to_string(), text, received);
     let overrides = overrides(&mut sources);
     let ReadResult { scenario, unloaded_files, .. } =

@@ -4,8 +4,8 @@ use std::path::Path;
 
 use engine::trace::format_fingerprint;
 use kernel::time::SimTime;
-use scenarios::run::{AssertionResult, ExplanationStep, Run, Verdict};
-use scenarios::storage::run_directory;
+use run::storage::run_directory;
+use run::{AssertionResult, ExplanationStep, Run, Verdict};
 use serde::Deserialize;
 
 use crate::build_id::note_if_other_build;

@@ -2,8 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use scenarios::storage::OutputPath;
-use scenarios::storage::run_directory;
+use run::storage::{OutputPath, run_directory};
 use viz::results::{Results, ResultsError};
 
 use crate::build_id::build_id;

@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
-use scenarios::search::{Failure, SearchReport};
-use scenarios::storage::OutputPath;
+use run::storage::OutputPath;
+use search::{Failure, SearchReport};
 use serde::{Deserialize, Serialize};
 
 use crate::exit::Exit;

@@ -3,9 +3,8 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use scenarios::storage::OutputPath;
-use scenarios::storage::run_directory;
-use scenarios::sweep::{self, MergedSweep, RunRow, ShardError};
+use run::storage::{OutputPath, run_directory};
+use sweep::{MergedSweep, RunRow, ShardError};
 
 use crate::error::Error;
 use crate::exit::Exit;

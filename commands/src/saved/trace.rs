@@ -3,8 +3,8 @@
 use std::path::{Path, PathBuf};
 
 use engine::trace::{Trace, TraceEvent};
-use scenarios::storage::run_directory::{OpenTrace, read_trace, trace_io_error};
-use scenarios::storage::trace::{LoadedTrace, TraceError, TraceHeader};
+use run::storage::run_directory::{OpenTrace, read_trace, trace_io_error};
+use run::storage::trace::{LoadedTrace, TraceError, TraceHeader};
 
 use crate::args::event_filter::EventFilter;
 use crate::build_id::note_if_other_build;

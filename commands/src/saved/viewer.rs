@@ -3,15 +3,14 @@
 use std::path::{Path, PathBuf};
 
 use engine::trace::format_fingerprint;
+use format::{Scenario, Sources, TraceLevel as Level, Trust};
 use kernel::time::{SimDuration, SimTime};
 use playground::time_series::measure_plotted;
 use playground::{LoadedRun, failure_time};
-use scenarios::format::{Scenario, Sources, TraceLevel as Level, Trust};
-use scenarios::registry::Registry;
-use scenarios::run::{self, Playback, RunOptions, playback};
-use scenarios::storage::bundle::is_bundle;
-use scenarios::storage::json;
-use scenarios::storage::run_directory;
+use registry::Registry;
+use run::storage::bundle::is_bundle;
+use run::storage::{json, run_directory};
+use run::{Playback, RunOptions, playback};
 use serde_json::Value;
 use viz::view::render_html;
 

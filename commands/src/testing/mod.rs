@@ -10,12 +10,12 @@ use std::sync::{Mutex, Once, PoisonError};
 use std::time::Duration;
 
 use engine::sim::Bounds;
+use format::Trust;
 use kernel::port_spec::PortSpec;
-use scenarios::format::Trust;
-use scenarios::protocol_spec::{LinkRequirement, ProtocolSpec};
-use scenarios::registry::Registry;
-use scenarios::run::{Verdict, is_simulating, record_panic_location};
-use scenarios::search::{Failure, FaultFamily, SearchReport, SearchSeeds};
+use kernel::protocol_spec::ProtocolSpec;
+use registry::{LinkRequirement, Registry};
+use run::{Verdict, is_simulating, record_panic_location};
+use search::{Failure, FaultFamily, SearchReport, SearchSeeds};
 
 use crate::args::Seed;
 use crate::commands::check::{CheckArgs, FaultFamilies, search};
@@ -23,6 +23,7 @@ use crate::commands::explore::{ExploreArgs, explore_into};
 use crate::error::Error;
 use crate::exit::Exit;
 use crate::output::console::Console;
+
 pub(crate) use simulate::run_script;
 pub use simulate::{ScenarioSource, simulate};
 pub use simulation::{Output, Simulation};

@@ -6,16 +6,15 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use engine::sim::StopReason;
+use format::{AssertionClass, Scenario, Sources, Trust};
 use kernel::port_spec::PortSpec;
-use kernel::protocol_spec::Terminal;
+use kernel::protocol_spec::{ProtocolSpec, Terminal};
 use kernel::time::format_instant;
-use scenarios::format::{AssertionClass, Scenario, Sources, Trust};
-use scenarios::protocol_spec::{LinkRequirement, ProtocolSpec};
-use scenarios::registry::Registry;
-use scenarios::run::{Run, RunOptions, Verdict, evaluate};
-use scenarios::script::{Recording, ScriptFailure, Session, record};
-use scenarios::search::{ScenarioLoader, failure_verdict};
-use scenarios::storage::OutputPath;
+use registry::{LinkRequirement, Registry};
+use run::storage::OutputPath;
+use run::{Run, RunOptions, Verdict, evaluate};
+use search::script::{Recording, ScriptFailure, Session, record};
+use search::{ScenarioLoader, failure_verdict};
 
 use super::{Simulation, capture};
 use crate::args::OverrideArgs;

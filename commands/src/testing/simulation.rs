@@ -6,11 +6,10 @@ use kernel::id::NodeId;
 use kernel::port::Ind;
 use kernel::protocol::StateSummary;
 use kernel::protocol_spec::ProtocolSpec;
-
 use kernel::time::{SimDuration, SimTime};
 use kernel::wire;
-use scenarios::run::EncodedObservation;
-use scenarios::script::{FaultHandle, ScriptError, Session};
+use run::EncodedObservation;
+use search::script::{FaultHandle, ScriptError, Session};
 
 /// An output of a node.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -3,13 +3,12 @@
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 
-use engine::trace::ValueInfo;
-use engine::trace::{TraceEvent, TraceEventKind, TraceSink};
+use engine::trace::{TraceEvent, TraceEventKind, TraceSink, ValueInfo};
+use format::editor::{Change, edit};
+use format::{DelayedMessage, FaultKind, MessageSelector, Scenario};
 use kernel::id::NodeId;
 use kernel::time::SimDuration;
-use scenarios::editor::{Change, edit};
-use scenarios::format::{DelayedMessage, FaultKind, MessageSelector, Scenario};
-use scenarios::run::{RunOptions, evaluate_into};
+use run::{RunOptions, evaluate_into};
 use serde::Deserialize;
 
 use crate::{Backend, Document, Outcome};

@@ -2,10 +2,9 @@
 
 use std::ops::Range;
 
-use scenarios::editor::{Change, LanguageService, edit, source_of};
-use scenarios::format::{
-    Diagnostic, Overrides, ReadResult, RegistryEntry, Scenario, Severity, SourceId, Sources, read,
-};
+use format::editor::{Change, LanguageService, edit, source_of};
+use format::{Diagnostic, Overrides, ReadResult, Scenario, Severity, SourceId, Sources, read};
+use registry::RegistryEntry;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -41,7 +40,7 @@ impl Document {
 
 impl Backend<'_> {
     pub(crate) fn sources(&self, document: &Document) -> (Sources, SourceId) {
-        let mut sources = self.registry.sources();
+        let mut sources = format::library_sources(self.registry);
         let files = self.opened.iter().flat_map(Scenario::data_files);
         sources.readable_files = Some(files.filter_map(|it| it.disk_path()).collect());
         let file = sources.add(&document.path, &document.text);

@@ -12,14 +12,15 @@ mod sweep;
 pub mod time_series;
 mod view;
 
-use scenarios::editor::{Change, edit};
-use scenarios::format::{Overrides, Scenario, Trust, read};
-use scenarios::registry::Registry;
+use format::editor::{Change, edit};
+use format::{Overrides, Scenario, Trust, read};
+use registry::Registry;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use action::Action;
 use document::Document;
+
 pub use loaded_run::{LoadedRun, failure_time};
 
 /// The built-in scenarios with which the gallery starts, if the registry has them.
@@ -126,7 +127,7 @@ impl<'a> Backend<'a> {
 
     /// Shares the data files and the permit of the scenario file at `path`, whose content is `text`, with requests.
     pub fn open(&mut self, path: &str, text: &str, trust: Trust) {
-        let mut sources = self.registry.sources();
+        let mut sources = format::library_sources(self.registry);
         let file = sources.add_with_trust(path, text, trust);
         let base = read(&sources, file, &Overrides::default(), self.registry.entries());
 
@@ -159,7 +160,7 @@ impl<'a> Backend<'a> {
         entries
             .filter_map(|(topic, it)| {
                 Some(
-                    json!({ "name": it.scenario_name()?, "topic": topic, "summary": it.summary() }),
+                    json!({ "name": it.scenario_name()?, "topic": topic, "summary": format::scenario_summary(it) }),
                 )
             })
             .collect()

@@ -1,8 +1,8 @@
 //! Prepares a run for the trace viewer.
 
+use format::{AssertionKind, Scenario};
 use kernel::time::SimTime;
-use scenarios::format::{AssertionKind, Scenario};
-use scenarios::run::{self, Playback, StatusChange, partition_layouts};
+use run::{Playback, StatusChange, partition_layouts};
 use serde_json::Value;
 use viz::view::{AssertionStatusChange, MetricSeries, ViewerPartition, ViewerRun};
 

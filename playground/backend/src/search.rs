@@ -3,9 +3,8 @@
 use std::ops::ControlFlow;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use scenarios::format::Trust;
-use scenarios::format::{ChaosSettings, FaultFamily};
-use scenarios::search::{Chaos, ScenarioLoader, Search, SearchReport, SearchSeeds, shrink};
+use format::{ChaosSettings, FaultFamily, Trust};
+use search::{Chaos, ScenarioLoader, Search, SearchReport, SearchSeeds, shrink};
 use serde_json::json;
 
 use crate::{Backend, Document, Outcome, Reply};
@@ -59,10 +58,7 @@ impl Backend<'_> {
                 loader,
                 &failing,
                 &group.failure,
-                scenarios::search::ShrinkOptions {
-                    runs_max: SHRINK_RUNS_MAX,
-                    ..search.shrink_options()
-                },
+                search::ShrinkOptions { runs_max: SHRINK_RUNS_MAX, ..search.shrink_options() },
                 &self.counter("Minimizing", None),
             );
             return Ok(

@@ -2,9 +2,9 @@
 
 use std::ops::ControlFlow;
 
-use scenarios::format::{Overrides, Sources};
-use scenarios::sweep::{self, Plan};
+use format::{Overrides, Sources};
 use serde_json::json;
+use sweep::Plan;
 use viz::Theme;
 use viz::results::{ChartSpec, Results, charts};
 

@@ -2,15 +2,12 @@
 
 use std::collections::BTreeSet;
 
-use kernel::property::Windowing;
+use format::{AssertionKind, MetricExpr, Scenario, TimeWindow};
+use kernel::property::{MetricUnit, Windowing};
 use kernel::time::{SimDuration, SimTime};
-use scenarios::format::{
-    AssertionKind, MetricExpr, MetricInfo, MetricKind, MetricUnit, Scenario, TimeWindow,
-};
-use scenarios::metrics::MetricValue;
-use scenarios::run::{Playback, TimeSeries};
-use viz::view;
-use viz::{Point, Unit};
+use registry::metrics::{MetricInfo, MetricKind, MetricValue};
+use run::{Playback, TimeSeries};
+use viz::{Point, Unit, view};
 
 /// Number of points per series.
 const POINTS: u64 = 120;

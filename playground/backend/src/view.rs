@@ -1,10 +1,10 @@
 //! Runs a scenario for the trace viewer.
 
+use format::TraceLevel;
 use kernel::id::NodeId;
 use kernel::time::SimTime;
-use scenarios::format::TraceLevel;
-use scenarios::run::{RunOptions, excerpt, inspect, playback, run};
-use scenarios::storage::json::run_to_json;
+use run::storage::json::run_to_json;
+use run::{RunOptions, excerpt, inspect, playback, run};
 use serde_json::json;
 
 use crate::{Backend, Document, LoadedRun, Outcome, Reply, failure_time};

@@ -1,18 +1,15 @@
-//! Links, Byzantine behavior, logical clocks and linearizability.
+//! The checkers, signatures and data structures that several protocol families share.
 
 #![no_std]
 
 extern crate alloc;
 
-pub mod byzantine;
-pub mod clock;
 pub mod linearizability;
-pub mod link;
 pub mod peer_sampling;
 pub mod property_table;
+pub mod quorums;
 pub mod seen;
 pub mod signature;
-pub mod standalone_links;
 pub mod test_support;
 pub mod transactions;
 

@@ -4,7 +4,7 @@
 //!
 //! * `Ed25519` (RFC 8032) is a real signature scheme. It is deterministic, so runs are reproducible.
 //! * `Symbolic` is a much faster substitute for simulations: an HMAC under the signer's key. Verifiers hold that key
-//!   too, so the scheme is not secure against a real attacker. It is sufficient for the [`byzantine`](crate::byzantine)
+//!   too, so the scheme is not secure against a real attacker. It is sufficient for the Byzantine
 //!   behaviors, which have no keys and can only equivocate or alter, replay and withhold messages. An altered message
 //!   has a valid tag with probability 2⁻¹²⁸.
 //!

@@ -7,7 +7,7 @@ mod python_ports;
 
 use std::sync::LazyLock;
 
-use scenarios::registry::Registry;
+use registry::Registry;
 
 /// Returns the built-in protocols: the links, and the protocols of each family whose feature is enabled.
 #[must_use]
@@ -50,12 +50,12 @@ fn registry() -> Registry {
         .with::<gossip::swim::SwimSettings>()
         .in_family("Gossip and membership");
     let registry = registry
-        .with::<base::standalone_links::FairLossLink>()
-        .with::<base::standalone_links::StubbornLink>()
-        .with::<base::standalone_links::ReliableLink>()
-        .with::<base::standalone_links::LoggedLink>()
-        .with::<base::standalone_links::FifoLink>()
-        .with::<base::standalone_links::AuthenticatedLink>()
+        .with::<links::standalone::FairLossLink>()
+        .with::<links::standalone::StubbornLink>()
+        .with::<links::standalone::ReliableLink>()
+        .with::<links::standalone::LoggedLink>()
+        .with::<links::standalone::FifoLink>()
+        .with::<links::standalone::AuthenticatedLink>()
         .in_family("Links");
     #[cfg(feature = "detectors")]
     let registry = registry
@@ -94,9 +94,10 @@ fn registry() -> Registry {
     #[cfg(feature = "rpc")]
     let registry = registry
         .with::<rpc::RetryRpcSettings>()
-        .with::<rpc::services::ServicesSettings>()
         .with::<rpc::ReplicatedServiceSettings>()
         .in_family("RPC and services");
+    #[cfg(feature = "services")]
+    let registry = registry.with::<services::ServicesSettings>().in_family("RPC and services");
     #[cfg(feature = "messaging")]
     let registry = registry
         .with::<messaging::queue::QueueSettings>()
@@ -125,6 +126,7 @@ pub fn external_registry() -> Registry {
 /// The enabled families.
 pub mod families {
     pub use base;
+    pub use clocks;
     #[cfg(feature = "consensus")]
     pub use consensus;
     #[cfg(feature = "coordination")]
@@ -133,6 +135,7 @@ pub mod families {
     pub use detectors;
     #[cfg(feature = "gossip")]
     pub use gossip;
+    pub use links;
     #[cfg(feature = "messaging")]
     pub use messaging;
     #[cfg(feature = "multicast")]
@@ -141,4 +144,6 @@ pub mod families {
     pub use replication;
     #[cfg(feature = "rpc")]
     pub use rpc;
+    #[cfg(feature = "services")]
+    pub use services;
 }

@@ -1,10 +1,10 @@
 //! The ports that Python classes can implement.
 
-use base::link::PointToPoint;
 use kernel::port_spec::PortSpec;
 use kernel::prelude::*;
+use links::PointToPoint;
 use python::{PortName, Python, PythonSettings};
-use scenarios::registry::ConfiguredProtocol;
+use registry::ConfiguredProtocol;
 
 /// Loads the class, and connects it to the port of its base class.
 pub fn select(reader: &mut dyn Reader) -> Option<ConfiguredProtocol> {

@@ -1,12 +1,12 @@
 //! Tests how clock drift and safety margins affect leases, and checks that the lease properties catch injected bugs.
 
-use base::link::AssumedLink;
 use coordination::lease::property::{ASSERTABLE, checker};
 use coordination::lease::{Indication, Lease, LeaseManager, LeaseManagerSettings, Request};
 use engine::sim::{Fault, Setup, Sim, SimOutcome, Trigger};
 use kernel::prelude::*;
 use kernel::property::{CheckResult, Disruptions, Moment, Observation, Property, RunEnd};
 use kernel::time::SimTime;
+use links::AssumedLink;
 
 /// A bug injected by a layer that wraps a correct lease protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

@@ -1,6 +1,5 @@
 //! Tests that the failure detector properties catch injected bugs, and how long a timeout must be for accuracy.
 
-use base::link::AssumedLink;
 use detectors::property::{Guarantees, checker};
 use detectors::{
     Detector, DetectorEvent, EventuallyAccurate, EventuallyPerfectDetector, FixedTimeout,
@@ -13,6 +12,7 @@ use kernel::property::{
 };
 use kernel::random::Delay;
 use kernel::time::SimTime;
+use links::AssumedLink;
 
 const PROPERTIES: [&str; 3] =
     ["strong_completeness", "strong_accuracy", "eventual_strong_accuracy"];

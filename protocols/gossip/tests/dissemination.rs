@@ -1,13 +1,14 @@
 //! Gossip dissemination metrics: each mutant changes its own metric and no other.
 
-use base::link::AssumedLink;
 use engine::sim::{Fault, Setup, Sim, Trigger};
 use gossip::{Data, Fanout, PushGossip};
 use kernel::prelude::*;
 use kernel::random::Delay;
+use links::AssumedLink;
 use multicast::property::Dissemination;
 use multicast::{Multicast, MulticastPort, Probabilistic};
-use scenarios::metrics::{MetricValue, Metrics};
+use registry::metrics::MetricValue;
+use run::metrics::Metrics;
 
 const NODES: u32 = 5;
 const PERIOD: SimDuration = SimDuration::from_millis(100);

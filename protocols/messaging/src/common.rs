@@ -3,8 +3,8 @@
 use alloc::format;
 
 use base::MAX_COUNT;
-use base::link::BatchConfig;
 use kernel::prelude::*;
+use links::BatchConfig;
 
 use super::outbox::PublishStrategy;
 use super::producer::ProducerSettings;

@@ -15,10 +15,10 @@ use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::vec::Vec;
 use core::marker::PhantomData;
 
-use base::link::BatchConfig;
 use consensus::atomic_commit::Coordinator;
 use kernel::prelude::*;
 use kernel::text::Text;
+use links::BatchConfig;
 use macros::payload;
 
 use super::message::ProducerMessage;

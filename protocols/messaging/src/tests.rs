@@ -3,10 +3,10 @@
 use alloc::vec;
 use alloc::vec::Vec;
 
-use base::link::BatchConfig;
 use kernel::prelude::*;
 use kernel::test_harness::TestHarness;
 use kernel::wire;
+use links::BatchConfig;
 
 use super::test_support::{Receive, booted, restarted, send, sent};
 use super::*;

@@ -5,6 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
+use format::{Overrides, Sources, read};
 use kernel::prelude::*;
 use kernel::test_harness::TestHarness;
 use messaging::publish_subscribe::{self, Indication, Request, TopicFilter, TopicsSettings};
@@ -14,7 +15,6 @@ use messaging::queue::{
 use messaging::{
     ConfirmStatus, MessageBody, MessageId, MessageProperties, ProducerMessage, Publish,
 };
-use scenarios::format::{Overrides, Sources, read};
 
 /// The duration of the operation `W`.
 const TICK: SimDuration = SimDuration::from_secs(2);

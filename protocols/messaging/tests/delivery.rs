@@ -1,9 +1,8 @@
 //! Scenario-level tests of producers, brokers and consumers.
 
 use builtin::builtin_registry;
-use scenarios::format::{Overrides, Sources, read};
-use scenarios::run::evaluate;
-use scenarios::run::{RunOptions, Verdict};
+use format::{Overrides, Sources, read};
+use run::{RunOptions, Verdict, evaluate};
 
 /// Returns the diagnostics for a 5-node scenario that sends a publish request to `node`.
 fn publish_diagnostics(protocol: &str, node: u32) -> Vec<String> {

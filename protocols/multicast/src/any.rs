@@ -1,7 +1,7 @@
 //! A multicast layer whose algorithm is selected at run time. One type covers all algorithms, so the layer above is
 //! compiled only once.
 //!
-//! Cost and fault model are those of the selected algorithm. As with [`AnyLink`](base::link::AnyLink), the declared
+//! Cost and fault model are those of the selected algorithm. As with [`AnyLink`](links::AnyLink), the declared
 //! guarantee is not checked against the algorithm. Users can therefore take an ordering layer that requires reliable
 //! multicast, run it over best-effort multicast, and observe the violations.
 

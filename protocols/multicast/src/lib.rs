@@ -10,7 +10,7 @@
 //!
 //! ```
 //! use detectors::PerfectDetector;
-//! use base::link::AssumedLink;
+//! use links::AssumedLink;
 //! use multicast::{UniformAllAck, BestEffortMulticast, UniformMajorityAck};
 //! use kernel::prelude::*;
 //!
@@ -24,7 +24,7 @@
 //! Majority-ack multicast needs a multicast layer below it, not a link:
 //!
 //! ```compile_fail,E0271
-//! use base::link::AssumedLink;
+//! use links::AssumedLink;
 //! use multicast::{BestEffort, UniformMajorityAck};
 //! use kernel::prelude::*;
 //!

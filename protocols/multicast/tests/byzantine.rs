@@ -1,11 +1,11 @@
 //! Byzantine attacks on protocols that assume only crash faults.
 
-use base::byzantine::{Byzantine, ByzantineBehavior};
-use base::link::AssumedLink;
 use engine::sim::{Setup, Sim, SimOutcome};
 use kernel::prelude::*;
 use kernel::property::CheckResult;
 use kernel::text::Text;
+use links::AssumedLink;
+use links::byzantine::{Byzantine, ByzantineBehavior};
 use multicast::property::checker;
 use multicast::{
     BestEffortMulticast, EagerMulticast, Multicast, MulticastPort, Originator, Reliable,

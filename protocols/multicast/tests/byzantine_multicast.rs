@@ -1,14 +1,14 @@
 //! Byzantine multicasts: their properties hold with N > 3f and can be violated without that bound.
 
-use base::byzantine::Quorums;
-use base::byzantine::{Byzantine, ByzantineBehavior};
-use base::link::AssumedLink;
+use base::quorums::Quorums;
 use base::signature::{SignatureKeys, SignatureScheme};
 use engine::sim::{Action, Fault, FaultDuration, Setup, Sim, SimOutcome, Trigger};
 use kernel::prelude::*;
 use kernel::property::CheckResult;
 use kernel::random::Delay;
 use kernel::text::Text;
+use links::AssumedLink;
+use links::byzantine::{Byzantine, ByzantineBehavior};
 use multicast::property::{Guarantees, checker};
 use multicast::{
     AuthenticatedEcho, Bracha, ByzantineReliable, Deliver, DoubleEchoBug, Multicast, MulticastPort,

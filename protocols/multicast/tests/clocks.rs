@@ -1,18 +1,17 @@
 //! Tests how logical and physical clocks relate to causality, and checks that the timestamp properties detect broken
 //! clocks.
 
-use base::clock::{
+use clocks::{
     AnyClock, Clock, ClockKind, HybridClock, HybridTime, LamportClock, LamportTime, Timestamp,
     VectorClock, VectorTime,
 };
-use base::link::{AssumedLink, IdentityLink};
 use engine::sim::{Action, Fault, FaultDuration, Setup, Sim, Trigger};
 use kernel::prelude::*;
 use kernel::property::CheckResult;
 use kernel::random::Delay;
-use multicast::clocked::ClockedMulticast;
-use multicast::clocked::Request;
+use links::{AssumedLink, IdentityLink};
 use multicast::clocked::property::{assertable, checker};
+use multicast::clocked::{ClockedMulticast, Request};
 use multicast::{BestEffort, BestEffortMulticast, Multicast};
 use proptest::prelude::{Strategy, any, prop_assert, prop_assert_eq, proptest};
 

@@ -1,9 +1,9 @@
 //! Mutation tests: each deliberately broken layer violates exactly the expected property.
 
-use base::link::AssumedLink;
 use engine::sim::{Fault, Setup, Sim, Trigger};
 use kernel::prelude::*;
 use kernel::property::{CheckResult, Moment, Observation, Property, Quiescence, RunEnd, Violation};
+use links::AssumedLink;
 use multicast::property::{Guarantees, checker};
 use multicast::{
     BestEffortMulticast, Deliver, EagerMulticast, Multicast, MulticastPort, Originator, Reliable,

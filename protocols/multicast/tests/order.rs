@@ -1,11 +1,11 @@
 //! Tests ordered multicast. Each mutant violates its property, and each ordering holds for any delays. If the ordering
 //! layer is removed, the ordering is violated at the expected rate.
 
-use base::link::{AssumedLink, IdentityLink};
 use engine::sim::{Setup, Sim};
 use kernel::prelude::*;
 use kernel::property::CheckResult;
 use kernel::random::Delay;
+use links::{AssumedLink, IdentityLink};
 use multicast::order::{
     CausalMulticast, CausalPastMulticast, FifoMulticast, IsisMulticast, LamportMulticast,
     SequencerMulticast, SequencerVariant,

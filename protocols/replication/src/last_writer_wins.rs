@@ -20,7 +20,7 @@ use alloc::vec::Vec;
 use core::cmp::Ordering;
 use core::marker::PhantomData;
 
-use base::clock::{Clock, HybridClock, HybridTime, VersionVector};
+use clocks::{Clock, HybridClock, HybridTime, VersionVector};
 use kernel::prelude::*;
 use kernel::text::Text;
 use macros::payload;

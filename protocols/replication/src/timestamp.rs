@@ -3,7 +3,7 @@
 use core::cmp::Ordering;
 use core::fmt;
 
-use base::clock::{HybridTime, Millis, VersionVector};
+use clocks::{HybridTime, Millis, VersionVector};
 use kernel::prelude::*;
 use macros::payload;
 

@@ -1,10 +1,10 @@
 //! Register tests: lost writes under each kind of timestamp, and mutants that violate the register properties.
 
-use base::link::AssumedLink;
 use engine::sim::{Setup, Sim};
 use kernel::prelude::*;
 use kernel::property::{CheckResult, Disruptions, Moment, Observation, Property, RunEnd};
 use kernel::time::SimTime;
+use links::AssumedLink;
 use replication::property::{ASSERTABLE, checker};
 use replication::{LastWriterWins, Register, RegisterOperation, Reply, TimestampKind};
 

@@ -5,7 +5,7 @@
 use kernel::protocol::{Effects, Protocol};
 use kernel::time::SimDuration;
 
-use crate::services::permille;
+use crate::permille;
 
 /// Resolution of the jitter. The range of delays is divided into this many equal steps.
 const JITTER_STEPS: u32 = 1 << 24;

@@ -1,19 +1,18 @@
 //! The interface between the RPC building blocks and the protocol layer that contains them.
 
 use base::linearizability::SequentialSpec;
-use base::link::tcp::{ConnectionId, SocketRequest};
 use kernel::prelude::*;
+use links::tcp::{ConnectionId, SocketRequest};
 
 use super::message::{Message, Timer};
 use super::server_state::ServerState;
 use crate::{Executed, Service};
 
 /// The messages of the service `S`.
-pub(crate) type MessageOf<S> =
-    Message<<S as SequentialSpec>::Request, <S as SequentialSpec>::Reply>;
+pub type MessageOf<S> = Message<<S as SequentialSpec>::Request, <S as SequentialSpec>::Reply>;
 
 /// A protocol layer that contains a [`Caller`](super::caller::Caller).
-pub(crate) trait RpcLayer<S: Service>: Protocol<Timer: From<Timer>> {
+pub trait RpcLayer<S: Service>: Protocol<Timer: From<Timer>> {
     /// Returns the request that sends a message without a connection.
     fn datagram(to: NodeId, msg: MessageOf<S>) -> Req<Self::Needs>;
 
@@ -37,9 +36,7 @@ pub(crate) trait RpcLayer<S: Service>: Protocol<Timer: From<Timer>> {
 }
 
 /// A protocol layer that contains an [`Executor`](super::executor::Executor).
-pub(crate) trait ServerLayer<S: Service>:
-    RpcLayer<S> + Protocol<Disk = ServerState<S>>
-{
+pub trait ServerLayer<S: Service>: RpcLayer<S> + Protocol<Disk = ServerState<S>> {
     /// Returns the indication that reports an execution, or `None` if it is not reported.
     fn executed(executed: Executed<S::Request, S::Reply>) -> Option<Ind<Self::Offers>>;
 }

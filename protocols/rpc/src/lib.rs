@@ -24,11 +24,12 @@ extern crate alloc;
 mod backoff;
 mod breaker;
 mod budget;
-pub(crate) mod caller;
+pub mod caller;
 mod client;
-pub(crate) mod executor;
-pub(crate) mod layer;
+pub mod executor;
+pub mod layer;
 mod message;
+mod permille;
 mod policy;
 mod port;
 mod port_spec;
@@ -39,17 +40,17 @@ mod retry_spec;
 mod server;
 mod server_state;
 mod service;
-pub mod services;
 mod table;
 #[cfg(test)]
 mod tests;
-pub(crate) mod worker_pool;
+pub mod worker_pool;
 
 pub use backoff::{Backoff, Jitter};
 pub use breaker::{CircuitBreaker, Permit};
 pub use budget::RetryBudget;
 pub use client::Client;
-pub use message::{CallId, CallResult, Deadline, Message, Timer};
+pub use message::{CallId, CallResult, Deadline, Frame, Message, StreamId, Timer};
+pub use permille::permille;
 pub use policy::{
     CallPolicy, CircuitBreakerSettings, HedgingPolicy, LoadBalancing, RetryBudgetSettings,
 };

@@ -2,8 +2,8 @@
 
 use core::fmt;
 
-use base::link::tcp::ConnectionId;
 use kernel::prelude::*;
+use links::tcp::ConnectionId;
 use macros::payload;
 
 use crate::IdempotencyKey;
@@ -176,7 +176,7 @@ pub enum Message<Q, R> {
 
 impl<Q, R> Message<Q, R> {
     /// Returns the stream of a message that can have a body.
-    pub(crate) const fn stream(&self) -> Option<StreamId> {
+    pub const fn stream(&self) -> Option<StreamId> {
         match *self {
             Message::Request { call_id, attempt, .. }
             | Message::Reply { call_id, attempt, .. }

@@ -8,7 +8,7 @@ use base::MAX_COUNT;
 use kernel::time::SimDuration;
 
 use super::backoff::{Backoff, BackoffKind};
-use crate::services::permille;
+use crate::permille;
 
 /// The configuration of a caller. Every mechanism except the timeout is optional.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, macros::Settings)]

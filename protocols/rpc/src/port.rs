@@ -281,7 +281,8 @@ impl<S: Service> Port for Rpc<S> {
 }
 
 impl<Q, R> CallEvent<Q, R> {
-    pub(crate) fn correlation(&self) -> Correlation {
+    /// Returns the role of this event in its request-response exchange.
+    pub fn correlation(&self) -> Correlation {
         match self {
             CallEvent::Started { key, .. } => Correlation::Started(key.seq.into()),
             CallEvent::Finished { key, .. } => Correlation::Finished(key.seq.into()),

@@ -1,9 +1,9 @@
 //! `ReplicatedService`: an RPC service that is replicated with Raft.
 
 use base::linearizability::SequentialSpec;
-use base::link::{IdentityLink, SharedLink};
 use consensus::raft::{Message as LogMessage, Raft, ReadMode, Settings as RaftConfig};
 use kernel::prelude::*;
+use links::{IdentityLink, SharedLink};
 
 use super::server_state::Idempotency;
 use super::{

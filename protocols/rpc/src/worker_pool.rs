@@ -44,7 +44,7 @@ pub struct Capacity {
 
 /// The concurrency limits and the overheads of a server.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-pub(crate) struct ServerModel {
+pub struct ServerModel {
     /// Maximum number of threads, or `None` for an event loop.
     pub threads: Option<u32>,
     /// Number of cores that the threads can use at the same time.
@@ -74,13 +74,16 @@ impl From<&Capacity> for ServerModel {
 
 /// The threads and cores of a server, and the numbers of the jobs that wait for them.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(crate) struct WorkerPool {
+pub struct WorkerPool {
+    /// The capacities and overheads of the server.
     pub model: ServerModel,
     /// Jobs that wait for a thread.
     queue: VecDeque<u32>,
     /// Jobs that have a thread and wait for a core.
     ready: VecDeque<u32>,
+    /// Number of threads that hold a job.
     pub busy_threads: u32,
+    /// Number of cores that are computing.
     pub busy_cores: u32,
 }
 
@@ -156,12 +159,12 @@ impl WorkerPool {
     }
 
     /// Returns the number of jobs that are waiting for a thread or a core.
-    pub(crate) fn waiting_count(&self) -> usize {
+    pub fn waiting_count(&self) -> usize {
         self.queue.len() + self.ready.len()
     }
 
     /// Returns the memory of all processes and threads, in bytes.
-    pub(crate) fn memory(&self) -> u64 {
+    pub fn memory(&self) -> u64 {
         let ServerModel { threads, spawn, base_bytes, thread_bytes, .. } = self.model;
         let threads = if spawn.is_some() { self.busy_threads } else { threads.unwrap_or(0) };
         base_bytes.saturating_add(thread_bytes.saturating_mul(threads.into()))

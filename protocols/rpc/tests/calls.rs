@@ -6,6 +6,7 @@ use std::fmt::Write as _;
 use base::linearizability::SequentialSpec;
 use builtin::builtin_registry;
 use engine::sim::{Interarrival, Job, Loss, Repeat, Setup, Sim};
+use format::{Overrides, Scenario, Sources, read};
 use kernel::prelude::*;
 use kernel::property::CheckResult;
 use kernel::random::Delay;
@@ -17,8 +18,7 @@ use rpc::{
     CounterReply, CounterRequest, DedupRetention, EffectNumber, Executed, FencedRegister,
     FencedReply, FencedRequest, LateRetry, Rpc, Server, Storage,
 };
-use scenarios::format::{Overrides, Scenario, Sources, read};
-use scenarios::run::{Run, RunOptions, Verdict};
+use run::{Run, RunOptions, Verdict};
 
 type ExampleServices = Combined<Counter, FencedRegister>;
 type Process = Either<Client<ExampleServices, FairLoss>, Server<ExampleServices, FairLoss>>;
@@ -296,7 +296,7 @@ fn scenario(text: &str) -> Scenario {
 }
 
 fn run(text: &str) -> Run {
-    scenarios::run::evaluate(&scenario(text), RunOptions::default())
+    run::evaluate(&scenario(text), RunOptions::default())
 }
 
 /// Generates a random partition and random server crashes. Some crashes are triggered after a number of effects.
@@ -370,7 +370,7 @@ fn run_library_scenario(path: &str, variant: &str, seed: u64) -> Run {
     let parsed = read(&sources, file, &overrides, builtin_registry().entries());
     let diagnostics = &parsed.diagnostics;
     let scenario = parsed.scenario.unwrap_or_else(|| panic!("{diagnostics:?}"));
-    scenarios::run::evaluate(&scenario, RunOptions::default())
+    run::evaluate(&scenario, RunOptions::default())
 }
 
 /// Exactly-once execution needs idempotency keys, a persistent deduplication table and a long enough retention time. If

@@ -4,4 +4,3 @@ mod calls;
 mod linearizability;
 mod published;
 pub mod reference;
-mod services;

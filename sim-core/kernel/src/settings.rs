@@ -78,6 +78,9 @@ pub trait Reader {
     /// Returns the permit to load the code in `files`. Without one, the scenario is checked only in part and cannot run.
     fn request_permit(&self, files: &[PathBuf]) -> Option<Permit>;
 
+    /// Returns whether the reader only collects the declarations, so that its values are placeholders.
+    fn is_describing(&self) -> bool;
+
     /// Reports an error.
     fn report_error(&self, error: SettingError);
 

@@ -108,6 +108,20 @@ pub fn is_printable(c: char) -> bool {
         && !matches!(c, '\u{200b}'..='\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2060}'..='\u{206f}' | '\u{feff}' | '\u{fffe}' | '\u{ffff}')
 }
 
+/// Sanitizes `text` for a terminal and truncates it to about `max_bytes` bytes.
+#[must_use]
+pub fn sanitize(text: &str, max_bytes: usize) -> String {
+    let mut out = String::new();
+    for c in text.chars() {
+        if out.len() >= max_bytes {
+            out.push('…');
+            break;
+        }
+        if is_printable(c) { out.push(c) } else { out.extend(c.escape_unicode()) }
+    }
+    out
+}
+
 /// Formats the string in double quotes. Quotes and control characters are escaped so that each trace event stays on one
 /// line. The size of a padded string follows it.
 impl fmt::Display for Text {

@@ -3,13 +3,13 @@
 
 use std::fmt;
 
-use base::link::AssumedLink;
 use consensus::raft::{Raft, ReadMode, Settings};
 use consensus::replicated_log::LogRequest;
 use engine::sim::{Action, Fault, FaultDuration, Job, Repeat, Setup, Sim, Trigger};
 use gossip::{Fanout, PushGossip};
 use kernel::prelude::*;
 use kernel::random::{Delay, Sampler};
+use links::AssumedLink;
 use multicast::property::{Guarantees, checker};
 use multicast::{BestEffortMulticast, EagerMulticast, Multicast, MulticastPort, Originator};
 use serde::{Deserialize, Serialize};

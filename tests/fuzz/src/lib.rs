@@ -5,17 +5,17 @@ use std::sync::LazyLock;
 
 use consensus::replicated_log::ReplicatedLog;
 use consensus::{Consensus, Uniform};
+use format::{
+    Diagnostic, DiagnosticStyle, Sources, render_diagnostic, render_diagnostic_json,
+    render_diagnostic_line,
+};
 use kernel::prelude::*;
 use kernel::text::Text;
 use messaging::publish_subscribe::PubSubCluster;
 use messaging::{Messaging, MessagingCluster};
 use multicast::MulticastPort;
+use registry::{Registry, RegistryEntry};
 use rpc::{ExampleServices, Rpc};
-use scenarios::format::{
-    Diagnostic, DiagnosticStyle, Sources, render_diagnostic, render_diagnostic_json,
-    render_diagnostic_line,
-};
-use scenarios::registry::{Registry, RegistryEntry};
 
 /// Defines a protocol for each name and port, and returns a registry with all of them.
 macro_rules! stubs {

@@ -8,7 +8,7 @@
 use std::path::{Component, Path};
 
 use libfuzzer_sys::fuzz_target;
-use scenarios::storage::bundle::parse_for_fuzzing;
+use run::storage::bundle::parse_for_fuzzing;
 
 fuzz_target!(|data: &[u8]| {
     for (name, _) in parse_for_fuzzing(data).unwrap_or_default() {

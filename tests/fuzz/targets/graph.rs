@@ -2,11 +2,11 @@
 
 #![no_main]
 
+use format::overlay::read_file;
+use format::{Overrides, Sources, read};
 use harness::{REGISTRY, render};
 use kernel::time::SimDuration;
 use libfuzzer_sys::fuzz_target;
-use scenarios::format::{Overrides, Sources, read};
-use scenarios::overlay::read_file;
 
 /// A scenario that loads the fuzz input as a latency table. The parser for this format
 /// is reachable only through a scenario.

@@ -2,8 +2,8 @@
 
 #![no_main]
 
+use history::{Model, Options, check};
 use libfuzzer_sys::fuzz_target;
-use scenarios::history::{Model, Options, check};
 
 fuzz_target!(|text: &str| {
     for model in [Model::Register, Model::Queue, Model::Mutex, Model::Set] {

@@ -4,10 +4,10 @@
 
 #![no_main]
 
+use format::{Overrides, Scenario, Severity, Sources, read};
 use harness::{REGISTRY, render};
 use libfuzzer_sys::fuzz_target;
-use scenarios::format::{Overrides, Scenario, Severity, Sources, read};
-use scenarios::sweep::plan;
+use sweep::plan;
 
 fuzz_target!(|text: &str| {
     let mut sources = Sources::new();

@@ -6,7 +6,7 @@ use std::{env, fs, process};
 
 use engine::trace::{Trace, TraceEvent, causes, text};
 use libfuzzer_sys::fuzz_target;
-use scenarios::storage::trace::{LoadedTrace, TraceReader, TraceWriter};
+use run::storage::trace::{LoadedTrace, TraceReader, TraceWriter};
 use viz::export::{csv, dot, jsonl, mermaid, otlp, pcapng, perfetto, shiviz};
 
 /// Length of a frame header: the body's length, the checksum of that length, and the body's checksum.

@@ -8,14 +8,13 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt::Display;
 use std::rc::Rc;
 
-use base::clock::{AnyClock, Clock, ClockKind, HybridClock, HybridTime, Timestamp};
-use base::link::{AssumedLink, IdentityLink};
+use clocks::{AnyClock, Clock, ClockKind, HybridClock, HybridTime, Timestamp};
 use engine::sim::{Action, Fault, FaultDuration, Setup, Sim, Trigger};
 use kernel::prelude::*;
 use kernel::property::{CheckResult, Moment, Observation, Property, RunEnd, Violation};
 use kernel::random::Delay;
-use multicast::clocked::Request;
-use multicast::clocked::{Clocked, ClockedMulticast, Indication, Timed};
+use links::{AssumedLink, IdentityLink};
+use multicast::clocked::{Clocked, ClockedMulticast, Indication, Request, Timed};
 use multicast::{BestEffort, BestEffortMulticast, Deliver, Multicast};
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;

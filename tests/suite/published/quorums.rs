@@ -1,13 +1,13 @@
 //! Published results for leaderless protocols: the stale read rate of partial quorums (Bailis et al. 2012), and the
 //! guarantees of Ben-Or's algorithm for all coin flips (Ben-Or 1983).
 
-use base::link::AssumedLink;
 use consensus::property::checker as of_consensus;
 use consensus::{BenOr, BenOrSettings, Bit, Propose};
 use engine::sim::{Setup, Sim};
 use kernel::prelude::*;
 use kernel::property::CheckResult;
 use kernel::random::Delay;
+use links::AssumedLink;
 use replication::property::checker as of_registers;
 use replication::{QuorumRegister, QuorumRegisterSettings, RegisterOperation, RequestTargets};
 

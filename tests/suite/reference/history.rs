@@ -7,7 +7,7 @@ use kernel::overlay::Overlay;
 use kernel::property::RunEnd;
 use kernel::time::{SimDuration, SimTime};
 use kernel::wire;
-use scenarios::run::{EncodedObservation, RecordedObservation};
+use run::{EncodedObservation, RecordedObservation};
 use serde::de::DeserializeOwned;
 
 /// The result of a check. Variants are ordered by severity, and combining verdicts yields the most severe one.

@@ -20,17 +20,16 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 
 use builtin::builtin_registry;
+use format::{FaultFamily, Overrides, Scenario, Sources, Trust, read};
 use kernel::port::{Ind, Port, Req};
 use kernel::property::{CheckResult, Disruptions, PropertyInfo, PropertyKind, RunEnd};
 use kernel::time::SimDuration;
 use kernel::wire;
 use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
-use scenarios::engine_builder::{MonitorConfig, NodeScope, RequestedProperty};
-use scenarios::format::Trust;
-use scenarios::format::{FaultFamily, Overrides, Scenario, Sources, read};
-use scenarios::run::{EncodedObservation, RecordedObservation, record_history};
-use scenarios::search::{Chaos, ScenarioLoader, Search};
+use registry::engine_builder::{MonitorConfig, NodeScope, RequestedProperty};
+use run::{EncodedObservation, RecordedObservation, record_history};
+use search::{Chaos, ScenarioLoader, Search};
 
 use crate::families::REFERENCES;
 use crate::golden::files;

@@ -4,7 +4,7 @@ use kernel::id::NodeId;
 use kernel::time::SimTime;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::Rng;
-use scenarios::run::{EncodedObservation, RecordedObservation};
+use run::{EncodedObservation, RecordedObservation};
 
 /// Whether an observation occurs in the original history, in the mutant, or in both.
 #[derive(Clone, Copy, PartialEq)]

@@ -2,16 +2,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use Mutation::{Drop, Duplicate};
 use builtin::builtin_registry;
+use format::{Overrides, Scenario, Sources, read};
 use kernel::property::{CheckResult, MeasuredValue, PropertyInfo, RunEnd};
 use kernel::time::SimDuration;
-use scenarios::engine_builder::MonitorConfig;
-use scenarios::format::{Overrides, Scenario, Sources, read};
-use scenarios::run::{EncodedObservation, RecordedObservation, record_history};
+use registry::engine_builder::MonitorConfig;
+use run::{EncodedObservation, RecordedObservation, record_history};
 
 use super::{Case, MAX_EVENTS, reference_for, small_scenarios};
 use crate::golden::files;
-use Mutation::{Drop, Duplicate};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Mutation {

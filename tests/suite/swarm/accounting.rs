@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use engine::sim::StopReason;
 use engine::trace::{DropReason, Trace, TraceEventKind};
 use kernel::id::NodeId;
-use scenarios::run::Run;
+use run::Run;
 
 /// The state of one message in flight.
 #[derive(Clone, Copy, Debug)]

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use engine::trace::clocks::{LamportTimestamp, VectorTimestamp, is_node_event, timestamps};
 use engine::trace::{Trace, TraceEvent, TraceEventKind};
 use kernel::id::NodeId;
-use scenarios::run::Run;
+use run::Run;
 
 /// Maximum number of events per run that are compared pairwise.
 const EVENTS_MAX: usize = 256;

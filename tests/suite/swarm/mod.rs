@@ -10,9 +10,9 @@ use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 
 use builtin::builtin_registry;
-use scenarios::format::{Scenario, Sources};
-use scenarios::run::{Run, RunOptions, run};
-use scenarios::search::{Chaos, Search, SearchSeeds};
+use format::{Scenario, Sources};
+use run::{Run, RunOptions, run};
+use search::{Chaos, Search, SearchSeeds};
 
 use crate::golden::{library_runs, run_prefixes};
 use crate::search::{never_cancel, scenario_loader};
@@ -105,7 +105,8 @@ in_both_tiers!(library_runs_account_for_every_message, 1_000, 20_000);
 fn every_declared_setting_is_sampled() {
     let (mut declared, mut sampled) = (BTreeSet::new(), BTreeSet::new());
     for_each_search(|search| {
-        let mut unset: BTreeSet<&str> = search.scenario.varied_settings().into_iter().collect();
+        let mut unset: BTreeSet<&str> =
+            search::varied_settings(&search.scenario).into_iter().collect();
         let protocol = search.scenario.protocol_name;
         declared.extend(unset.iter().map(|name| format!("{protocol}.{name}")));
         unset.retain(|name| !sampled.contains(&format!("{protocol}.{name}")));
@@ -113,7 +114,7 @@ fn every_declared_setting_is_sampled() {
             if unset.is_empty() {
                 break;
             }
-            let still_unset = scenario_for_seed(search, seed).varied_settings();
+            let still_unset = search::varied_settings(&scenario_for_seed(search, seed));
             let set = unset.iter().filter(|name| !still_unset.contains(name));
             sampled.extend(set.map(|name| format!("{protocol}.{name}")));
             unset.retain(|name| still_unset.contains(name));

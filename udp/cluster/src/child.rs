@@ -9,9 +9,9 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::thread;
 
 use engine::sim::Counters;
+use format::Scenario;
 use kernel::id::NodeId;
 use kernel::time::{SimDuration, SimTime};
-use scenarios::format::Scenario;
 use udp::clock::Clock;
 use udp::clock_sync::Alignment;
 use udp::event_loop::{BoundSockets, Listener, LoopCommand, LoopError, LoopStatus};

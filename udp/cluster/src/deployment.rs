@@ -6,11 +6,11 @@ use std::path::PathBuf;
 
 use engine::sim::{InstanceConfig, SimOutcome};
 use engine::trace::MODEL_VERSION;
+use format::{FaultKind, Scenario, TriggerSpec};
 use kernel::id::NodeId;
 use kernel::property::Moment;
 use kernel::time::SimTime;
-use scenarios::format::{FaultKind, Scenario, TriggerSpec};
-use scenarios::run::ProtocolPanic;
+use run::ProtocolPanic;
 use udp::clock::Clock;
 use udp::clock_sync::Alignment;
 use udp::event_loop::{BoundSockets, Listener, LoopError, LoopOutcome, TransportConfig};
@@ -162,7 +162,7 @@ impl Deployment<'_> {
         // Use the first unused number, so that the recordings of earlier incarnations are kept.
         let free_number = (0..u32::MAX).find(|number| incarnation == 0 || !path(*number).exists());
         let recording = RecordingWriter::create(&path(free_number.unwrap_or(u32::MAX)), header)?;
-        let mut engine = scenarios::run::real_time_engine(self.scenario, instance, None);
+        let mut engine = run::real_time_engine(self.scenario, instance, None);
         let event_loop = bound
             .into_event_loop(
                 engine.as_mut(),

@@ -16,7 +16,7 @@ use std::time::Duration;
 
 use kernel::id::NodeId;
 use kernel::property::Moment;
-use scenarios::run::ProtocolPanic;
+use run::ProtocolPanic;
 use udp::clock::Clock;
 use udp::event_loop::LoopError;
 use udp::keys::StaticKeys;

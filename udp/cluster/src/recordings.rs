@@ -1,22 +1,19 @@
 //! Loads the recordings of a real run and replays them in the simulator.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs;
-use std::io;
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 
 use engine::sim::{Output, StopReason};
 use engine::trace::MODEL_VERSION;
+use format::{Overrides, Scenario, Sources, Trust, read};
 use kernel::id::NodeId;
 use kernel::property::Moment;
 use kernel::protocol_spec::FaultModel;
 use kernel::time::SimTime;
-use scenarios::format::{Overrides, Scenario, Sources, Trust, read};
-use scenarios::registry::Registry;
-use scenarios::run::{
-    DistributedRun, EncodedObservation, PartRun, RecordedObservation, SharedHistory,
-};
-use scenarios::storage::run_directory;
+use registry::Registry;
+use run::storage::run_directory;
+use run::{DistributedRun, EncodedObservation, PartRun, RecordedObservation, SharedHistory};
 use udp::recording::{self, Entry, ParsedRecording, ReplayResult};
 
 use crate::timeline::end_of;
@@ -107,8 +104,7 @@ impl RecordingFile {
         let header = &self.contents.header;
         // A recording from a bundle is untrusted, so the scenario's data files are looked up in the bundle, not at the
         // recorded path.
-        let is_bundled =
-            self.path.with_file_name(scenarios::storage::bundle::MANIFEST_FILE).exists();
+        let is_bundled = self.path.with_file_name(run::storage::bundle::MANIFEST_FILE).exists();
         let base_path = if is_bundled { &self.path } else { Path::new(&header.file) };
         let scenario_path = base_path.with_file_name("recorded.ron");
         let source =
@@ -128,7 +124,7 @@ impl RecordingFile {
     /// collected in it.
     pub fn replay(&self, scenario: &Scenario, history: Option<SharedHistory>) -> ReplayResult {
         let instance = self.contents.header.instance.clone();
-        let mut engine = scenarios::run::real_time_engine(scenario, instance, history);
+        let mut engine = run::real_time_engine(scenario, instance, history);
         recording::replay(&self.contents, engine.as_mut())
     }
 

@@ -5,12 +5,12 @@ use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 
 use engine::sim::SimOutcome;
+use format::Scenario;
+use format::overlay::TopologySpec;
 use kernel::id::NodeId;
 use kernel::time::SimDuration;
-use scenarios::format::Scenario;
-use scenarios::overlay::TopologySpec;
-use scenarios::run::ProtocolPanic;
-use scenarios::storage::OutputPath;
+use run::ProtocolPanic;
+use run::storage::OutputPath;
 use udp::event_loop::LoopError;
 use udp::keys::StaticKeys;
 use udp::stats::LoopStats;

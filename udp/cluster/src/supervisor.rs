@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use engine::sim::Counters;
 use kernel::time::{SimDuration, SimTime};
-use scenarios::storage::OutputPath;
+use run::storage::OutputPath;
 use serde_json::json;
 use udp::event_loop::{Listener, LoopCommand, LoopStatus};
 use udp::stats::LoopStats;

@@ -6,9 +6,9 @@ use std::error::Error;
 use std::io::Write;
 use std::net::UdpSocket;
 
-use base::link::{ReliableLink, RetransmissionConfig};
 use kernel::prelude::*;
 use kernel::text::Text;
+use links::{ReliableLink, RetransmissionConfig};
 use udp::peers::{Peer, Peers};
 
 /// A protocol that multicasts each request to the other nodes and delivers every message that it receives. It runs over

@@ -3,7 +3,7 @@
 //!
 //! ```no_run
 //! # use std::path::Path;
-//! # use base::link::{ReliableLink, RetransmissionConfig};
+//! # use links::{ReliableLink, RetransmissionConfig};
 //! # use kernel::prelude::*;
 //! # use kernel::text::Text;
 //! # use udp::peers::Peers;
@@ -41,12 +41,12 @@ mod tests;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use base::link::Keyring;
 use engine::sim::{BootState, InstanceConfig, Sim};
 use engine::trace::MODEL_VERSION;
 use kernel::id::NodeId;
 use kernel::protocol::Node;
 use kernel::time::{SimDuration, SimTime};
+use links::Keyring;
 
 use crate::event_loop::{BoundSockets, TransportConfig};
 use crate::keys::{SecretKey, StaticKeys};
@@ -54,13 +54,12 @@ use crate::peers::Peers;
 use crate::recording::{self, Header, RecordingWriter, ReplayResult};
 use crate::store::{Identity, OpenMode, Store, StoreError};
 use crate::wire::WireLimits;
+use runner::{NodeRunner, setup};
 
 pub use crate::outbox::MAX_SEND_QUEUE_BYTES;
 pub use error::HostError;
 pub use event_numbers::first_event_number;
 pub use handle::{NodeHandle, RequestSender, StoppedNode};
-
-use runner::{NodeRunner, setup};
 
 /// Capacity of the request queue.
 pub const REQUESTS_MAX: usize = 1_024;
@@ -99,7 +98,7 @@ pub struct NodeContext {
 ///
 /// ```no_run
 /// # use std::path::Path;
-/// # use base::link::{AuthenticFairLoss, Authenticator, ReliableLink, RetransmissionConfig};
+/// # use links::{AuthenticFairLoss, Authenticator, ReliableLink, RetransmissionConfig};
 /// # use kernel::prelude::*;
 /// # use kernel::text::Text;
 /// # use udp::{Host, keys::SecretKey, peers::Peers, store::OpenMode};

@@ -10,11 +10,10 @@ use std::process::Command;
 use std::rc::Rc;
 use std::sync::{Arc, Mutex, PoisonError};
 
-use base::link::Retransmit;
 use kernel::prelude::*;
 use kernel::protocol_spec::HostingError;
 use kernel::text::intern;
-
+use links::Retransmit;
 use serde_json::Value;
 use supervisor::{
     Clocks, Image, Loss, LostChange, Machine, MachineOptions, Options, START_OF_RUN, Step, StepEnd,

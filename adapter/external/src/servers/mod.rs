@@ -12,12 +12,12 @@ use std::net::Ipv4Addr;
 use std::ops::Range;
 use std::path::PathBuf;
 
-use base::link::tcp::TcpSettings;
 use kernel::port_spec::PropertySpec;
 use kernel::prelude::*;
 use kernel::protocol_spec::{Declarations, ExternalProgram, FaultModel, Permit};
 use kernel::settings::{MarkInfo, Named, Settings as _};
 use kernel::text::intern;
+use links::tcp::TcpSettings;
 use macros::Settings;
 
 use crate::maelstrom::{MaelstromPort, Request, Workload, assertions};

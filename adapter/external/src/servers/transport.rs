@@ -7,11 +7,11 @@ use std::collections::{BTreeMap, VecDeque};
 use std::fmt;
 use std::net::SocketAddrV4;
 
-use base::link::tcp::{
-    CloseReason, ConnectionId, Control, Segment, SocketEvent, SocketRequest, Tcp, TcpSettings,
-};
 use kernel::env::Env;
 use kernel::prelude::*;
+use links::tcp::{
+    CloseReason, ConnectionId, Control, Segment, SocketEvent, SocketRequest, Tcp, TcpSettings,
+};
 use macros::payload;
 use supervisor::{Flow, FlowEvent, Machine};
 

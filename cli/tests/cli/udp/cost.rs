@@ -1,7 +1,7 @@
 //! Checks that without faults, a protocol sends exactly as many messages over UDP as in the simulator.
 
 use engine::sim::StopReason;
-use scenarios::run::{Run, RunOptions, run};
+use run::{Run, RunOptions, run};
 
 use super::library::{UntimedScenario, one_scenario_per_protocol, read_scenario};
 use super::workspace::{TestWorkspace, parallel_map};

@@ -10,11 +10,9 @@ use std::sync::LazyLock;
 
 use builtin::builtin_registry;
 use engine::sim::StopReason;
+use format::{Assertion, AssertionKind, FaultFamily, Overrides, Scenario, Sources, read};
 use kernel::time::SimDuration;
-use scenarios::format::{
-    Assertion, AssertionKind, FaultFamily, Overrides, Scenario, Sources, read,
-};
-use scenarios::run::{RunOptions, Verdict, run};
+use run::{RunOptions, Verdict, run};
 use serde_json::Value;
 
 use super::workspace::{TestWorkspace, parallel_map};

@@ -91,7 +91,7 @@ impl TestWorkspace {
 
     /// Returns a path in the run directory of the scenario's latest UDP run.
     pub fn latest_path(&self, name: &str) -> PathBuf {
-        scenarios::storage::run_directory::latest(&self.path("runs")).join(name)
+        run::storage::run_directory::latest(&self.path("runs")).join(name)
     }
 }
 

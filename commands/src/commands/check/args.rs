@@ -3,9 +3,9 @@
 use std::path::PathBuf;
 
 use clap::Args;
+use format::{ChaosSettings, Scenario, check_range_notation, parse_range};
 use kernel::time::SimDuration;
-use scenarios::format::{ChaosSettings, Scenario, check_range_notation, parse_range};
-use scenarios::search::{FaultFamily, SearchSeeds};
+use search::{FaultFamily, SearchSeeds};
 
 use crate::args::{OverrideArgs, parse_duration, parse_integer, parse_positive};
 use crate::output::ci::CiArgs;

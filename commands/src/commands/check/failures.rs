@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
+use format::AssertionKind;
 use kernel::summary::pluralize;
-use scenarios::format::AssertionKind;
-use scenarios::search::{
+use run::storage::OutputPath;
+use search::{
     Failure, FailureGroup, MinimizedScenario, Occurrences, Search, SearchReport, ShrinkOptions,
 };
-use scenarios::storage::OutputPath;
 
 use super::ScenarioCheck;
 use super::budget::Budget;

@@ -1,15 +1,15 @@
 //! Regression check: reruns the minimized failures that earlier searches saved next to the scenario.
 
-use std::fs;
-use std::io;
 use std::path::{Path, PathBuf};
+use std::{fs, io};
+
+use search::ReplayError;
 
 use super::ScenarioCheck;
 use crate::error::Error;
 use crate::exit::Exit;
 use crate::interrupt;
 use crate::saved::search::KnownFailure;
-use scenarios::search::ReplayError;
 
 impl ScenarioCheck<'_> {
     /// Reruns each known failure in `dir` and prints its status.

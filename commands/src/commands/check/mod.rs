@@ -18,21 +18,16 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::available_parallelism;
 use std::time::{Duration, Instant};
 
-use scenarios::format::Trust;
-use scenarios::format::{ChaosSettings, TraceLevel};
-use scenarios::registry::Registry;
-use scenarios::run::evaluate;
-use scenarios::run::{RunOptions, Verdict};
-use scenarios::search::{Chaos, FaultFamily, ScenarioLoader, Search, SearchReport, SearchSeeds};
-use scenarios::storage::OutputPath;
-use scenarios::sweep::Shard;
+use format::{ChaosSettings, TraceLevel, Trust};
+use registry::Registry;
+use run::storage::OutputPath;
+use run::{RunOptions, Shard, Verdict, evaluate};
+use search::{Chaos, FaultFamily, ScenarioLoader, Search, SearchReport, SearchSeeds};
 
 use crate::args::{OverrideArgs, SEARCH_SEEDS, resolve_shard};
 use crate::build_id::build_id;
 use crate::error::Error;
 use crate::exit::Exit;
-use crate::files;
-use crate::interrupt;
 use crate::output::console::{Console, Style};
 use crate::output::progress::Progress;
 use crate::output::run_report::nondeterminism_causes;
@@ -40,13 +35,14 @@ use crate::plan::{PlannedRun, plan_runs_in_ci, require_reproducible};
 use crate::runner::minimize::{failures_dir, scenario_dir};
 use crate::runner::{RunnerArgs, run_all, run_without_saving};
 use crate::saved::search::{SCHEMA, ScenarioResult, SearchResults};
-
-pub use args::{CheckArgs, FaultFamilies};
+use crate::{files, interrupt};
 use budget::Budget;
 use failures::Findings;
 use profiler::Profiler;
 use shard::{save_shard, search_id};
 use table::format_summary_table;
+
+pub use args::{CheckArgs, FaultFamilies};
 
 /// The distance between the seeds of the first runs of two consecutive values of `--seed`.
 const RUNS_PER_SEARCH_SEED: u64 = 1_000_000_000;
@@ -183,7 +179,7 @@ impl ScenarioCheck<'_> {
         }
         if self.args.vary_settings {
             chaos = chaos.map(Chaos::vary_settings);
-            let (name, settings) = (&scenario.name, scenario.varied_settings().join(", "));
+            let (name, settings) = (&scenario.name, search::varied_settings(&scenario).join(", "));
             out.note(match settings.as_str() {
                 "" => format!("{name}: no settings to vary; a protocol declares them with `vary`, and those that the scenario sets stay fixed"),
                 _ => format!("{name}: varying {settings}"),

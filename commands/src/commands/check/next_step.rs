@@ -1,8 +1,8 @@
 //! Suggests the most useful command after a search that found no failure.
 
-use scenarios::format::{FaultFamily, FaultModel, RequestSchedule};
-
-use scenarios::search::{Search, SearchReport};
+use format::{FaultFamily, RequestSchedule};
+use kernel::protocol_spec::FaultModel;
+use search::{Search, SearchReport};
 
 use super::ScenarioCheck;
 use crate::output::coverage::FEW_RUNS;
@@ -60,7 +60,10 @@ impl ScenarioCheck<'_> {
         let coverage = &stats.coverage;
         let has_unreached =
             coverage.marks.values().chain(coverage.message_kinds.values()).any(|it| *it == 0);
-        if has_unreached && !self.args.vary_settings && !scenario.varied_settings().is_empty() {
+        if has_unreached
+            && !self.args.vary_settings
+            && !search::varied_settings(&scenario).is_empty()
+        {
             return check(
                 &["--vary-settings"],
                 "varies the settings and the workload, to reach more of the protocol",

@@ -5,8 +5,8 @@ use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use scenarios::format::Scenario;
-use scenarios::run::CheckerProfile;
+use format::Scenario;
+use run::CheckerProfile;
 
 const SAMPLING_PERIOD: Duration = Duration::from_millis(5);
 /// The time below which a search is fast enough, and has too few samples.

@@ -3,7 +3,7 @@
 use std::fmt::Write;
 
 use kernel::summary::pluralize;
-use scenarios::search::{FaultFamily, Occurrences, Search, SearchReport};
+use search::{FaultFamily, Occurrences, Search, SearchReport};
 
 use super::ScenarioCheck;
 use super::args::FaultFamilies;

@@ -2,7 +2,7 @@
 
 use std::ops::ControlFlow;
 
-use scenarios::search::{Search, SearchSeeds};
+use search::{Search, SearchSeeds};
 
 use super::ScenarioCheck;
 use crate::interrupt;

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use scenarios::sweep::Shard;
+use run::Shard;
 
 use super::args::CheckArgs;
 use crate::error::Error;

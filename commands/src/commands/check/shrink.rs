@@ -1,12 +1,10 @@
 //! `stormglass check --shrink`: minimizes a failing run.
 
-use scenarios::format::{Overrides, Trust};
-use scenarios::registry::Registry;
-use scenarios::run::evaluate;
-use scenarios::run::{RunOptions, Verdict};
-use scenarios::search::{Failure, ScenarioLoader, ShrinkOptions};
-use scenarios::storage::OutputPath;
-use scenarios::storage::run_directory;
+use format::{Overrides, Trust};
+use registry::Registry;
+use run::storage::{OutputPath, run_directory};
+use run::{RunOptions, Verdict, evaluate};
+use search::{Failure, ScenarioLoader, ShrinkOptions};
 
 use super::CheckArgs;
 use crate::error::Error;
@@ -14,8 +12,7 @@ use crate::exit::Exit;
 use crate::interrupt;
 use crate::output::console::Console;
 use crate::output::run_report::NONDETERMINISM_CAUSES;
-use crate::plan::require_program;
-use crate::plan::require_reproducible;
+use crate::plan::{require_program, require_reproducible};
 use crate::runner::RunnerArgs;
 use crate::runner::minimize::{failures_dir, minimize, save_and_run};
 use crate::saved::directory::load_with_overrides;

@@ -7,13 +7,12 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use engine::trace::causes;
-use kernel::property::PropertyKind;
-use scenarios::format::{Code, MetricInfo, MetricKind, MetricUnit, closest_match};
-use scenarios::library::LibraryFile;
-use scenarios::marks;
-use scenarios::registry::Registry;
-use scenarios::storage::bundle::is_bundle;
-use scenarios::storage::run_directory;
+use format::{Code, closest_match};
+use kernel::property::{MetricUnit, PropertyKind};
+use registry::metrics::{MetricInfo, MetricKind};
+use registry::{LibraryFile, Registry, marks};
+use run::storage::bundle::is_bundle;
+use run::storage::run_directory;
 
 use crate::error::Error;
 use crate::exit::Exit;

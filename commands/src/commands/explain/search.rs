@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use scenarios::registry::Registry;
+use registry::Registry;
 
 use super::terms::TERMS;
 use crate::output::catalog::property_listings;
@@ -112,9 +112,10 @@ fn catalog(registry: &Registry, reference: &Reference) -> [(&'static str, Vec<It
         .metrics()
         .into_iter()
         .map(|entry_info| item(entry_info.name, entry_info.description));
-    let marks = entries.flat_map(|entry| entry.marks).chain(scenarios::marks::common());
+    let marks = entries.flat_map(|entry| entry.marks).chain(registry::marks::common());
     let files = registry.library().iter();
-    let scenarios = files.filter_map(|file| Some(item(file.scenario_name()?, &file.summary())));
+    let scenarios =
+        files.filter_map(|file| Some(item(file.scenario_name()?, &format::scenario_summary(file))));
     [
         ("protocols", protocols.collect()),
         ("properties", properties.collect()),

@@ -3,10 +3,10 @@
 use std::path::{Display, Path};
 
 use engine::trace::MODEL_VERSION;
-use scenarios::registry::Registry;
-use scenarios::storage::OutputPath;
-use scenarios::storage::bundle::{BundleManifest, BundledFile, pack};
-use scenarios::storage::run_directory;
+use format::Trust;
+use registry::Registry;
+use run::storage::bundle::{BundleManifest, BundledFile, pack};
+use run::storage::{OutputPath, run_directory};
 
 use super::ExportArgs;
 use crate::args::event_filter::EventFilter;
@@ -15,7 +15,6 @@ use crate::output::console::Console;
 use crate::output::write::{check_overwrite, write_file};
 use crate::saved::directory::{containing_run_dir, default_file_stem, load_scenario};
 use crate::shell::{program_name, shell_quote};
-use scenarios::format::Trust;
 
 /// Writes a run and its input files to a bundle.
 pub(super) fn export_bundle(

@@ -2,21 +2,20 @@
 
 mod bundle;
 
+use std::collections::BTreeSet;
 use std::io::Write;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use engine::trace::TraceEventKind;
-use engine::trace::{Trace, TraceEvent, causes};
+use engine::trace::{Trace, TraceEvent, TraceEventKind, causes};
+use format::Trust;
 use kernel::canonical::StableHasher;
 use kernel::id::NodeId;
-use scenarios::format::Trust;
-use scenarios::registry::Registry;
-use scenarios::storage::bundle::is_bundle;
-use scenarios::storage::run_directory::{self, open_trace};
-use scenarios::storage::trace::TraceHeader;
-use scenarios::storage::{OutputFile, OutputPath};
-use std::collections::BTreeSet;
+use registry::Registry;
+use run::storage::bundle::is_bundle;
+use run::storage::run_directory::{self, open_trace};
+use run::storage::trace::TraceHeader;
+use run::storage::{OutputFile, OutputPath};
 use viz::export::{csv, dot, jsonl, mermaid, otlp, pcapng, perfetto, shiviz};
 use viz::space_time::{self, SpaceTimeDiagram};
 
@@ -101,7 +100,7 @@ fn export_history(
     let resolved = containing_run_dir(&args.runs, &path).join(run_directory::RESOLVED);
     let (_, scenario) = load_scenario(registry, received, &resolved)?;
     crate::plan::require_program(&scenario)?;
-    let (fingerprint, lines) = scenarios::run::jepsen_history(&scenario).map_err(Error::usage)?;
+    let (fingerprint, lines) = run::jepsen_history(&scenario).map_err(Error::usage)?;
     if result["fingerprint"] != engine::trace::format_fingerprint(fingerprint) {
         return Err(Error::usage(
             "the program no longer reproduces this run; run the scenario again",

@@ -5,8 +5,8 @@ mod search;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use scenarios::storage::OutputPath;
-use scenarios::sweep::{self, BuildSelection, RunRow};
+use run::storage::OutputPath;
+use sweep::{BuildSelection, RunRow};
 
 use crate::error::Error;
 use crate::exit::Exit;

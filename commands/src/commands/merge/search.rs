@@ -4,17 +4,17 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 
-use crate::output::coverage::{few_runs, format_coverage};
 use kernel::summary::pluralize;
-use scenarios::search::{Failure, FailureGroup, Occurrences, SearchReport};
-use scenarios::storage::OutputPath;
-use scenarios::sweep::ShardError;
+use run::storage::OutputPath;
+use search::{Failure, FailureGroup, Occurrences, SearchReport};
 use serde::Deserialize;
+use sweep::ShardError;
 
 use super::MergeArgs;
 use crate::error::Error;
 use crate::exit::Exit;
 use crate::output::console::Console;
+use crate::output::coverage::{few_runs, format_coverage};
 use crate::runner::minimize::{failure_path, failures_dir};
 use crate::saved::search::{FoundFailure, Minimized, SCHEMA, ScenarioResult, SearchResults};
 

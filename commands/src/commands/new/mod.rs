@@ -6,7 +6,7 @@ mod protocol;
 mod scenario;
 
 use clap::Subcommand;
-use scenarios::registry::Registry;
+use registry::Registry;
 
 use crate::error::Error;
 use crate::exit::Exit;

@@ -2,7 +2,7 @@
 
 use std::io::ErrorKind;
 
-use scenarios::storage::OutputPath;
+use run::storage::OutputPath;
 
 use super::scenario::{create_file, validate_name};
 use crate::error::Error;

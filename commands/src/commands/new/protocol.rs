@@ -1,12 +1,11 @@
 //! `stormglass new protocol`: generates a crate with a protocol, a scenario and a passing test.
 
-use std::env;
-use std::fs;
 use std::path::{Path, PathBuf};
+use std::{env, fs};
 
-use scenarios::registry::Registry;
-use scenarios::storage::OutputPath;
-use scenarios::storage::run_directory::is_portable_file_name;
+use format::is_portable_file_name;
+use registry::Registry;
+use run::storage::OutputPath;
 
 use crate::error::Error;
 use crate::exit::Exit;

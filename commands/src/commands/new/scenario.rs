@@ -8,16 +8,12 @@ use std::io::ErrorKind;
 use std::path::Path;
 
 use engine::sim::StopReason;
+use format::{AssertionClass, FieldDoc, Overrides, Sources, TraceLevel, closest_match, read};
 use kernel::property::{PropertyKind, Quiescence};
-use scenarios::format::{
-    AssertionClass, FieldDoc, LinkGuarantee, MessageComplexity, Overrides, RegistryEntry, Sources,
-    Template, TraceLevel, closest_match, read,
-};
-use scenarios::library::LibraryFile;
-use scenarios::registry::Registry;
-use scenarios::run::evaluate;
-use scenarios::run::{AssertionResult, AssertionStatus, RunOptions};
-use scenarios::storage::OutputPath;
+use kernel::protocol_spec::{MessageComplexity, Template};
+use registry::{LibraryFile, LinkGuarantee, Registry, RegistryEntry};
+use run::storage::OutputPath;
+use run::{AssertionResult, AssertionStatus, RunOptions, evaluate};
 
 use crate::error::Error;
 use crate::exit::Exit;
@@ -109,7 +105,7 @@ pub fn copy_builtin(
 pub(super) fn validate_name(name: &str) -> Result<&str, Error> {
     let is_allowed = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.');
     if name.starts_with(|c: char| c.is_ascii_alphanumeric()) && name.chars().all(is_allowed) {
-        if !scenarios::storage::run_directory::is_portable_file_name(name) {
+        if !format::is_portable_file_name(name) {
             let message = format!("Windows does not allow `{name}` as a file name; choose another");
             return Err(Error::usage(message));
         }
@@ -382,8 +378,9 @@ const CRASH: &str = "    faults: [Crash(node: 1, at: \"2s\")],
 
 #[cfg(test)]
 mod tests {
+    use run::Verdict;
+
     use super::*;
-    use scenarios::run::Verdict;
 
     /// Every template must pass and must assert something about its protocol.
     #[test]
@@ -398,7 +395,7 @@ mod tests {
             let read_result = read(&sources, file, &Overrides::default(), registry.entries());
             let run =
                 read_result.scenario.map(|scenario| evaluate(&scenario, RunOptions::default()));
-            let passes = |run: &scenarios::run::Run| {
+            let passes = |run: &run::Run| {
                 run.verdict == Verdict::Pass && run.assertions.iter().any(is_protocol_property)
             };
             if !run.as_ref().is_some_and(passes) || !read_result.diagnostics.is_empty() {

@@ -4,13 +4,12 @@
 
 use std::path::Path;
 
+use format::{Overrides, TimeWindow, TraceLevel, Trust};
 use kernel::protocol_spec::LabeledGraph;
 use kernel::time::SimDuration;
-use scenarios::format::Trust;
-use scenarios::format::{Overrides, TimeWindow, TraceLevel};
-use scenarios::registry::Registry;
-use scenarios::run::{self, RunOptions};
-use scenarios::storage::run_directory;
+use registry::Registry;
+use run::RunOptions;
+use run::storage::run_directory;
 
 use crate::error::Error;
 use crate::plan::require_program;

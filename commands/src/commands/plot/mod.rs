@@ -6,10 +6,10 @@ mod over_time;
 use std::path::PathBuf;
 
 use clap::Args;
+use format::Trust;
 use kernel::time::SimDuration;
-use scenarios::format::Trust;
-use scenarios::registry::Registry;
-use scenarios::storage::OutputPath;
+use registry::Registry;
+use run::storage::OutputPath;
 use viz::Chart;
 use viz::labeled_graph::Diagram;
 use viz::runs::{self, LabeledTrace};

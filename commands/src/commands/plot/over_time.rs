@@ -7,14 +7,14 @@ use std::ops::ControlFlow;
 use std::path::Path;
 
 use engine::trace::{TraceEvent, TraceEventKind, TraceSink};
+use format::{Scenario, TraceLevel as Level, Trust};
+use kernel::property::MetricUnit;
 use kernel::time::SimTime;
 use playground::time_series::{parse_metrics, sample_points};
-use scenarios::format::Trust;
-use scenarios::format::{MetricUnit, Scenario, TraceLevel as Level};
-use scenarios::metrics::{MetricValue, split_label};
-use scenarios::registry::Registry;
-use scenarios::run::{self, RunOptions, fault_names};
-use scenarios::storage::run_directory;
+use registry::Registry;
+use registry::metrics::{MetricValue, split_label};
+use run::storage::run_directory;
+use run::{RunOptions, fault_names};
 use viz::{Axis, Chart, Point, Series, Shade, Shape, Unit};
 
 use crate::error::Error;

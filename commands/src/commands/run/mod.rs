@@ -3,25 +3,23 @@
 mod seeds;
 
 use std::path::{Path, PathBuf};
-
 use std::sync::Arc;
 
 use clap::Args;
-use scenarios::format::{TraceLevel, Trust};
-use scenarios::registry::Registry;
-use scenarios::storage::run_directory;
+use format::{TraceLevel, Trust};
+use registry::Registry;
+use run::storage::run_directory;
 
 use crate::args::OverrideArgs;
 use crate::build_id::build_id;
 use crate::error::Error;
 use crate::exit::Exit;
-use crate::files;
-use crate::interrupt;
 use crate::output::console::Console;
 use crate::output::terminal::StandardStreams;
 use crate::plan::{plan_runs, plan_runs_in_ci};
 use crate::runner::{RunnerArgs, run_all, run_options};
 use crate::shell::{program_name, shell_quote};
+use crate::{files, interrupt};
 use seeds::{SeedSearchResult, Seeds, find_failing_seed};
 
 /// Arguments of `stormglass run`.

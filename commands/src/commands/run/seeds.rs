@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 use std::ops::{ControlFlow, RangeInclusive};
 use std::str::FromStr;
 
-use scenarios::format::{Sources, check_range_notation, parse_range};
-use scenarios::registry::Registry;
-use scenarios::run::RunOptions;
-use scenarios::search::{Search, SearchReport, SearchSeeds};
+use format::{Sources, check_range_notation, parse_range};
+use registry::Registry;
+use run::RunOptions;
+use search::{Search, SearchReport, SearchSeeds};
 
 use crate::commands::check::cpu_count;
 use crate::error::Error;

@@ -6,8 +6,8 @@
 use std::collections::BTreeMap;
 use std::iter::once;
 
-use scenarios::sweep::describe_fit;
 use stats::Mean;
+use sweep::describe_fit;
 use viz::Unit;
 use viz::results::{Comparison, SampledPoint};
 

@@ -8,13 +8,11 @@ use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use scenarios::format::Trust;
-use scenarios::format::{Diagnostic, Overrides, Severity, Sources, read};
-use scenarios::registry::Registry;
-use scenarios::storage::OutputPath;
-use scenarios::sweep::{
-    self, BuildSelection, CompletedRuns, LINK_OVERHEAD, MergedSweep, Plan, RunRow, Shard, ShardFile,
-};
+use format::{Diagnostic, Overrides, Severity, Sources, Trust, read};
+use registry::Registry;
+use run::Shard;
+use run::storage::OutputPath;
+use sweep::{BuildSelection, CompletedRuns, LINK_OVERHEAD, MergedSweep, Plan, RunRow, ShardFile};
 use viz::results::{Results, comparisons};
 
 use crate::args::chart::ChartArgs;
@@ -25,13 +23,12 @@ use crate::build_id::build_id;
 use crate::error::Error;
 use crate::exit::Exit;
 use crate::files::{self, ScenarioFile};
-use crate::interrupt;
 use crate::output::chart::write_charts;
 use crate::output::console::{ColorChoice, Console};
 use crate::output::progress::Progress;
-use crate::plan;
 use crate::saved::shards::read_shard_files;
 use crate::shell::{program_name, shell_join};
+use crate::{interrupt, plan};
 
 /// Arguments of `stormglass sweep`.
 #[derive(Clone, Debug, Default, Args)]
@@ -224,7 +221,7 @@ impl<'a> Sweep<'a> {
         check_set_and_varied(args)?;
         let location = ScenarioFile::named(registry, received, Some(&args.runs_dir), path)?;
         let text = files::read_scenario(registry, &location.path)?;
-        let mut sources = registry.sources();
+        let mut sources = format::library_sources(registry);
         let mut overrides = plan::register_overrides(&mut sources, &args.overrides);
         let file =
             sources.add_with_trust(location.path.display().to_string(), text, location.trust);

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use scenarios::sweep::{MergedSweep, RunRow};
+use sweep::{MergedSweep, RunRow};
 
 use super::Sweep;
 use crate::error::Error;

@@ -5,15 +5,14 @@ use std::path::PathBuf;
 
 use clap::Args;
 use cluster::run_child;
-use scenarios::format::Trust;
-use scenarios::registry::Registry;
+use format::Trust;
+use registry::Registry;
 
 use crate::args::OverrideArgs;
 use crate::error::Error;
 use crate::exit::Exit;
-use crate::interrupt;
 use crate::output::console::Console;
-use crate::plan;
+use crate::{interrupt, plan};
 
 /// Arguments that select the scenario. The parent sends everything else on standard input.
 #[derive(Clone, Debug, Args)]

@@ -8,13 +8,12 @@ use cluster::{
     last_activity, read_recordings, replay_recordings,
 };
 use engine::sim::StopReason;
+use format::{Scenario, Sources, StopWhen, Trust};
 use kernel::property::Moment;
 use kernel::time::{SimDuration, SimTime};
-use scenarios::format::Trust;
-use scenarios::format::{Scenario, Sources, StopWhen};
-use scenarios::registry::Registry;
-use scenarios::run::{ProtocolPanic, Run, evaluate_outcome};
-use scenarios::storage::{OutputPath, json};
+use registry::Registry;
+use run::storage::{OutputPath, json};
+use run::{ProtocolPanic, Run, evaluate_outcome};
 
 use super::report::{FinishedRun, simulate};
 use crate::error::Error;

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use clap::Args;
 use kernel::id::NodeId;
-use scenarios::storage::OutputPath;
+use run::storage::OutputPath;
 use udp::keys::{self, KeyError};
 use udp::peers::Peers;
 
@@ -12,8 +12,7 @@ use crate::args::parse_integer;
 use crate::error::Error;
 use crate::exit::Exit;
 use crate::output::console::Console;
-use crate::shell::program_name;
-use crate::shell::shell_quote;
+use crate::shell::{program_name, shell_quote};
 
 /// Arguments of `stormglass udp keygen`.
 #[derive(Clone, Debug, Args)]

@@ -10,8 +10,8 @@ mod report;
 mod run;
 
 use clap::Subcommand;
-use scenarios::format::Trust;
-use scenarios::registry::Registry;
+use format::Trust;
+use registry::Registry;
 
 use crate::error::Error;
 use crate::exit::Exit;

@@ -8,12 +8,11 @@ use std::sync::atomic::Ordering;
 use clap::Args;
 use cluster::{Deployment, StartConditions, StopFlag, Supervisor};
 use engine::sim::{Counters, StopReason};
+use format::{Scenario, Trust};
 use kernel::id::NodeId;
 use kernel::time::{SimDuration, SimTime};
-use scenarios::format::Trust;
-use scenarios::format::{LinkGuarantee, Scenario};
-use scenarios::registry::Registry;
-use scenarios::storage::OutputPath;
+use registry::{LinkGuarantee, Registry};
+use run::storage::OutputPath;
 use udp::clock_sync::MissingPeers;
 use udp::event_loop::{BoundSockets, Listener, LoopCommand, LoopError, LoopStatus};
 use udp::peers::Peers;
@@ -24,9 +23,8 @@ use super::keys::load_keys;
 use crate::args::{OverrideArgs, parse_duration, parse_integer};
 use crate::error::Error;
 use crate::exit::Exit;
-use crate::interrupt;
 use crate::output::console::{Console, sanitize};
-use crate::plan;
+use crate::{interrupt, plan};
 
 /// Arguments of `stormglass udp node`.
 #[derive(Clone, Debug, Args)]

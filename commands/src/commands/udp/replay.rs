@@ -4,16 +4,14 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use cluster::read_recordings;
-use cluster::{RecordingFile, replay_recordings};
+use cluster::{RecordingFile, read_recordings, replay_recordings};
 use engine::sim::StopReason;
+use format::{Sources, Trust};
 use kernel::time::Moment;
-use scenarios::format::Sources;
-use scenarios::format::Trust;
-use scenarios::registry::Registry;
-use scenarios::run::{ProtocolPanic, Run, RunOptions, evaluate_outcome};
-use scenarios::storage::bundle::{has_recordings, is_bundle, unpack};
-use scenarios::storage::run_directory::{REPORT, RESOLVED, RESULT};
+use registry::Registry;
+use run::storage::bundle::{has_recordings, is_bundle, unpack};
+use run::storage::run_directory::{REPORT, RESOLVED, RESULT};
+use run::{ProtocolPanic, Run, RunOptions, evaluate_outcome};
 
 use super::collect;
 use crate::build_id::note_if_other_build;
@@ -48,7 +46,7 @@ fn replay_simulated(
         return Ok(Exit::Nondeterminism);
     }
     let (_, scenario) = load_scenario(registry, received, &dir.join(RESOLVED))?;
-    let run = scenarios::run::evaluate(&scenario, RunOptions::default());
+    let run = run::evaluate(&scenario, RunOptions::default());
     Ok(conclude(
         out,
         saved_result_difference(dir, &run, true),
@@ -111,7 +109,7 @@ fn replay_run(
     run: &str,
 ) -> Result<Exit, Error> {
     let mut path = if run == "latest" {
-        scenarios::storage::run_directory::latest(&args.runs_dir)
+        run::storage::run_directory::latest(&args.runs_dir)
     } else {
         PathBuf::from(run)
     };

@@ -5,14 +5,14 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use engine::trace::{Trace, TraceEventKind};
+use format::{Scenario, Sources};
 use kernel::histogram::Histogram;
 use kernel::property::Moment;
 use kernel::time::SimDuration;
-use scenarios::format::{Scenario, Sources};
-use scenarios::run::{Run, RunOptions, Verdict, real_time_limitations};
-use scenarios::storage::json;
-use scenarios::storage::run_directory::{self, RunFiles, TraceFile};
-use scenarios::storage::trace::TraceHeader;
+use run::storage::json;
+use run::storage::run_directory::{self, RunFiles, TraceFile};
+use run::storage::trace::TraceHeader;
+use run::{Run, RunOptions, Verdict, real_time_limitations};
 use serde_json::{Value, json};
 use udp::stats::LoopStats;
 
@@ -45,7 +45,7 @@ pub struct FinishedRun<'a> {
 /// Simulates the same scenario, with its trace.
 pub fn simulate(scenario: &Scenario) -> Run {
     let options = RunOptions { record: true, ..RunOptions::default() };
-    scenarios::run::run(scenario, options)
+    run::run(scenario, options)
 }
 
 impl FinishedRun<'_> {

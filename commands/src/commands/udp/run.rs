@@ -1,21 +1,19 @@
 //! `stormglass udp run`: runs all nodes of a scenario on this host and checks its assertions.
 
-use std::env;
-use std::io;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Instant;
+use std::{env, io};
 
 use clap::Args;
 use cluster::{
     NODES_MAX, RealRun, StopFlag, bind_addresses, create_run_directory, multicast_group,
 };
+use format::{Sources, Trust};
 use kernel::time::SimDuration;
-use scenarios::format::Sources;
-use scenarios::format::Trust;
-use scenarios::registry::Registry;
-use scenarios::run::{Run, Verdict, evaluate_outcome};
-use scenarios::storage::json;
+use registry::Registry;
+use run::storage::json;
+use run::{Run, Verdict, evaluate_outcome};
 use udp::event_loop::LoopError;
 
 use super::report::{FinishedRun, simulate};
@@ -23,14 +21,13 @@ use crate::args::{OverrideArgs, parse_duration};
 use crate::build_id::build_id;
 use crate::error::Error;
 use crate::exit::Exit;
-use crate::files;
-use crate::interrupt;
 use crate::output::console::Console;
 use crate::output::progress::Progress;
 use crate::output::run_report;
 use crate::plan::{self, PlannedRun};
 use crate::runner::print_fault_warnings;
 use crate::shell::{program_name, shell_join};
+use crate::{files, interrupt};
 
 /// Arguments of `stormglass udp run`.
 #[derive(Clone, Debug, Args)]
@@ -85,7 +82,7 @@ pub fn run(
     let has_scenarios = !planned.is_empty();
     let mut selected = Vec::new();
     for planned in planned {
-        if planned.scenario.protocol.nodes == scenarios::registry::NodeKind::BlackBox {
+        if planned.scenario.protocol.nodes == registry::NodeKind::BlackBox {
             return Err(Error::usage(format!(
                 "{}: servers run only in a simulation; use `run`",
                 planned.scenario.name

@@ -7,9 +7,9 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use format::Trust;
 use playground::{Backend, Reply};
-use scenarios::format::Trust;
-use scenarios::registry::Registry;
+use registry::Registry;
 
 use crate::error::Error;
 use crate::exit::Exit;

@@ -11,10 +11,10 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use format::{Overrides, ReadResult, Trust, read};
 use oxhttp::Server;
 use oxhttp::model::{Body, Request, Response, StatusCode};
-use scenarios::format::{Overrides, ReadResult, Trust, read};
-use scenarios::registry::Registry;
+use registry::Registry;
 use serde_json::json;
 
 use super::job::Job;
@@ -128,7 +128,7 @@ impl LiveServer {
 
     /// Returns the files of code that the variants of a scenario name, and the files of the same type next to them.
     fn code_files(&self, scenario: &Path) -> BTreeSet<PathBuf> {
-        let mut sources = self.registry.sources();
+        let mut sources = format::library_sources(&self.registry);
         // Without a permit, the parser lists the files instead of loading them.
         let file = sources.add(
             scenario.display().to_string(),

@@ -10,10 +10,10 @@ use std::process::{Command, Stdio};
 
 use clap::Args;
 use engine::trace::first_difference;
+use format::Trust;
 use kernel::time::SimDuration;
-use scenarios::format::Trust;
-use scenarios::registry::Registry;
-use scenarios::storage::OutputPath;
+use registry::Registry;
+use run::storage::OutputPath;
 use viz::view::{ViewerRun, render_html};
 
 use crate::args::chart::ChartArgs;

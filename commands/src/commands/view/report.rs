@@ -1,14 +1,13 @@
 //! The HTML report of sweeps or of a directory of runs, with links to trace viewers.
 
 use std::cell::OnceCell;
-use std::fs;
-use std::io;
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 
-use scenarios::format::Trust;
-use scenarios::registry::Registry;
-use scenarios::storage::OutputPath;
-use scenarios::sweep::{LINK_OVERHEAD, RunRow, SweepPoint, example_path, group_by_point};
+use format::Trust;
+use registry::Registry;
+use run::storage::OutputPath;
+use sweep::{LINK_OVERHEAD, RunRow, SweepPoint, example_path, group_by_point};
 use viz::report::{PointLinks, RunLinks, Section, render_html};
 use viz::results::Results;
 

@@ -1,14 +1,13 @@
 //! `stormglass view runs`: a table of saved runs, with links to their trace viewers.
 
 use std::collections::BTreeSet;
-use std::fs;
-use std::io;
 use std::path::Path;
+use std::{fs, io};
 
-use scenarios::format::Trust;
-use scenarios::registry::Registry;
-use scenarios::storage::OutputPath;
-use scenarios::storage::run_directory::{INDEX, RESULT};
+use format::Trust;
+use registry::Registry;
+use run::storage::OutputPath;
+use run::storage::run_directory::{INDEX, RESULT};
 use serde_json::Value;
 use viz::report::{PointLinks, RunLinks};
 

@@ -3,9 +3,8 @@
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
-use base::byzantine::Quorums;
-use base::signature::SignedVote;
-use base::signature::{Signature, SignatureKeys};
+use base::quorums::Quorums;
+use base::signature::{Signature, SignatureKeys, SignedVote};
 use kernel::prelude::*;
 use serde::Serialize;
 

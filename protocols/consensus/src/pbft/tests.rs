@@ -3,7 +3,7 @@
 use alloc::vec;
 use alloc::vec::Vec;
 
-use base::byzantine::Quorums;
+use base::quorums::Quorums;
 use base::signature::{Signature, SignatureKeys, SignatureScheme};
 use kernel::prelude::*;
 use kernel::test_harness::TestHarness;

@@ -1,6 +1,5 @@
 //! Mutation tests for atomic commit: each buggy layer violates exactly the expected properties.
 
-use base::link::AssumedLink;
 use consensus::atomic_commit::property::{ASSERTABLE, checker};
 use consensus::atomic_commit::{
     AtomicCommit, TransactionOutcome, TwoPhaseCommit, TwoPhaseCommitSettings,
@@ -9,6 +8,7 @@ use consensus::{Decide, Propose};
 use engine::sim::{Setup, Sim};
 use kernel::prelude::*;
 use kernel::property::CheckResult;
+use links::AssumedLink;
 
 /// A bug in the layer above two-phase commit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

@@ -1,11 +1,11 @@
 //! Mutation tests for consensus: each buggy layer violates exactly the expected properties.
 
-use base::link::AssumedLink;
 use consensus::property::{assertable, checker};
 use consensus::{Consensus, Decide, Paxos, PaxosSettings, Propose, Uniform};
 use engine::sim::{Fault, Setup, Sim, Trigger};
 use kernel::prelude::*;
 use kernel::property::CheckResult;
+use links::AssumedLink;
 
 /// A bug in the layer above Paxos.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

@@ -14,7 +14,7 @@ use alloc::collections::BTreeSet;
 use alloc::vec;
 use alloc::vec::Vec;
 
-use base::clock::{Clock, LamportClock, LamportTime};
+use clocks::{Clock, LamportClock, LamportTime};
 use kernel::prelude::*;
 use macros::payload;
 

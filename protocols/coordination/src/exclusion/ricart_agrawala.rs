@@ -11,7 +11,7 @@
 use alloc::collections::BTreeSet;
 use core::mem::take;
 
-use base::clock::{Clock, LamportClock, LamportTime};
+use clocks::{Clock, LamportClock, LamportTime};
 use kernel::prelude::*;
 use macros::payload;
 

@@ -1,6 +1,5 @@
 //! Published results for mutual exclusion: messages per critical section entry with quorums (Maekawa 1985).
 
-use base::link::AssumedLink;
 use coordination::exclusion::property::{ASSERTABLE, checker};
 use coordination::exclusion::{
     AutoExit, Exclusion, ExclusionIndication, ExclusionRequest, Maekawa,
@@ -12,6 +11,7 @@ use kernel::property::{
     Violation,
 };
 use kernel::random::Delay;
+use links::AssumedLink;
 
 use crate::published::print_row;
 

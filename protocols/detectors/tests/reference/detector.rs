@@ -4,9 +4,10 @@ use detectors::DetectorEvent::{self, Restore, Suspect};
 use kernel::id::NodeId;
 use kernel::property::PropertyInfo;
 use kernel::time::SimTime;
-use scenarios::run::EncodedObservation;
+use run::EncodedObservation;
 
-use crate::reference::history::{Verdict::*, *};
+use crate::reference::history::Verdict::*;
+use crate::reference::history::*;
 
 /// An interval during which the node `from.node` suspects the node `suspect`.
 struct Suspicion {

@@ -3,7 +3,6 @@
 use std::ops::Range;
 use std::thread;
 
-use base::link::AssumedLink;
 use engine::sim::{Counters, Loss, MetricsSnapshot, Setup, Sim};
 use gossip::{
     AntiEntropy, AntiEntropyConfig, ContactMode, Data, ExchangeMode, Fanout, FeedbackMode,
@@ -13,6 +12,7 @@ use kernel::prelude::*;
 use kernel::property::{CheckResult, MeasuredValue, Measurement, Property};
 use kernel::random::Delay;
 use kernel::time::SimTime;
+use links::AssumedLink;
 use multicast::property::{DeliveryLatency, Dissemination};
 use multicast::{Multicast, MulticastPort, Probabilistic};
 

@@ -4,7 +4,6 @@
 use std::cell::Cell;
 use std::rc::Rc;
 
-use base::link::AssumedLink;
 use detectors::{Detector, DetectorEvent, EventuallyAccurate};
 use engine::sim::{Fault, Loss, Setup, Sim, Trigger};
 use gossip::swim::{Message, ProbeOrder, Swim, SwimSettings, Timer};
@@ -14,6 +13,7 @@ use kernel::property::{CheckResult, Moment, Observation, Property, RunEnd, Viola
 use kernel::random::{DrawKey, Purpose};
 use kernel::test_harness::TestHarness;
 use kernel::time::SimTime;
+use links::AssumedLink;
 
 use crate::published::{assert_within_tolerance, print_row};
 

@@ -1,9 +1,9 @@
 //! `QuorumLog`: a partitioned log with one Raft group per partition.
 
 use base::MAX_COUNT;
-use base::link::IdentityLink;
 use consensus::raft::{Message as LogMessage, Raft, Settings as RaftConfig};
 use kernel::prelude::*;
+use links::IdentityLink;
 
 use super::in_sync::Message;
 use super::log_settings::LogSettings;

@@ -3,8 +3,8 @@
 //! of `min(max_size, 1 + Poisson(rate · 5))`.
 
 use builtin::builtin_registry;
-use scenarios::format::{Overrides, Sources, read};
-use scenarios::run::{RunOptions, run};
+use format::{Overrides, Sources, read};
+use run::{RunOptions, run};
 
 use crate::published::{assert_within_tolerance, mean_and_error, seed_sets};
 

@@ -18,7 +18,7 @@
 //! Memory: a delivered message takes a few bits. State for an instance that never completes is kept forever, and
 //! Byzantine processes can start any number of instances.
 
-use base::byzantine::Quorums;
+use base::quorums::Quorums;
 use kernel::prelude::*;
 use kernel::text::Text;
 use macros::payload;

@@ -15,7 +15,7 @@
 //! Memory: a delivered message takes a few bits. State for an instance that never reaches a quorum is kept forever. The
 //! algorithm does not limit how many instances Byzantine processes can start.
 
-use base::byzantine::Quorums;
+use base::quorums::Quorums;
 use kernel::prelude::*;
 use kernel::text::Text;
 use macros::payload;

@@ -20,7 +20,7 @@
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 
-use base::byzantine::Quorums;
+use base::quorums::Quorums;
 use base::seen::SeenSet;
 use base::signature::{DEALER_SECRET, Signature, SignatureKeys, SignatureScheme, SignedVote};
 use kernel::prelude::*;

@@ -3,7 +3,7 @@
 use core::fmt;
 use core::marker::PhantomData;
 
-use base::clock::Timestamp;
+use clocks::Timestamp;
 use kernel::prelude::*;
 use macros::payload;
 
@@ -104,7 +104,7 @@ impl<P: fmt::Display, T: fmt::Display> fmt::Display for Indication<P, T> {
 /// # Examples
 ///
 /// ```
-/// use base::clock::{AnyClock, AnyTime, Clock, ClockKind};
+/// use clocks::{AnyClock, AnyTime, Clock, ClockKind};
 /// use multicast::clocked::{Indication, Timed};
 /// use kernel::prelude::*;
 ///

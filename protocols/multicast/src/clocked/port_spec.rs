@@ -1,19 +1,17 @@
 //! The workload operations, properties and metrics of events with logical timestamps.
 
+use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
-use alloc::collections::BTreeMap;
-
-use super::Indication;
-use base::clock::AnyTime;
 use base::property_table::build_property_specs;
+use clocks::AnyTime;
 use kernel::id::NodeId;
-use kernel::port_spec::PayloadScope;
-use kernel::port_spec::{PortSpec, PropertySpec};
+use kernel::port_spec::{PayloadScope, PortSpec, PropertySpec};
 use kernel::settings::Variation;
 use kernel::text::Text;
 use serde::Serialize;
 
+use super::Indication;
 use crate::clocked::property::{assertable, checker};
 use crate::clocked::{Clocked, Request};
 use crate::{BestEffort, Multicast, MulticastPort};

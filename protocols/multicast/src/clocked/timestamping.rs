@@ -13,12 +13,12 @@
 
 use core::marker::PhantomData;
 
-use base::clock::{AnyClock, AnyTime, Clock, ClockKind, Timestamp};
-use base::link::IdentityLink;
+use clocks::{AnyClock, AnyTime, Clock, ClockKind, Timestamp};
 use kernel::prelude::*;
 use kernel::property::Ignored;
 use kernel::protocol::StateSummary;
 use kernel::text::Text;
+use links::IdentityLink;
 
 use crate::clocked::{Clocked, Indication, Request, Timed};
 use crate::{BestEffort, BestEffortMulticast, Deliver, Multicast, MulticastPort};
@@ -161,10 +161,11 @@ impl ProtocolSpec for ClockedMulticastSettings {
 
 #[cfg(test)]
 mod tests {
+    use clocks::{AnyClock, AnyTime, ClockKind, LamportClock, LamportTime};
+    use kernel::test_harness::TestHarness;
+
     use super::*;
     use crate::BestEffort;
-    use base::clock::{AnyClock, AnyTime, ClockKind, LamportClock, LamportTime};
-    use kernel::test_harness::TestHarness;
 
     fn timestamp(count: u64, node: u32) -> LamportTime {
         let node = NodeId(node);

@@ -13,9 +13,9 @@
 use alloc::collections::{BTreeMap, BTreeSet};
 use core::marker::PhantomData;
 
-use base::link::IdentityLink;
 use kernel::prelude::*;
 use kernel::text::Text;
+use links::IdentityLink;
 use macros::payload;
 
 use crate::any::WRONG_MULTICAST_PROTOCOL;

@@ -17,10 +17,10 @@
 use alloc::collections::{BTreeMap, VecDeque};
 use core::marker::PhantomData;
 
-use base::link::IdentityLink;
 use base::seen::SeenSet;
 use kernel::prelude::*;
 use kernel::text::Text;
+use links::IdentityLink;
 use macros::payload;
 
 use crate::any::WRONG_MULTICAST_PROTOCOL;

@@ -3,7 +3,7 @@
 use std::cmp::Ordering;
 
 use ::multicast::clocked::{Indication, Request};
-use base::clock::{AnyTime, Timestamp};
+use clocks::{AnyTime, Timestamp};
 use kernel::property::PropertyInfo;
 use kernel::text::Text;
 

@@ -4,7 +4,7 @@ mod clock;
 mod group;
 mod multicast;
 
-use ::base::clock::AnyTime;
+use ::clocks::AnyTime;
 use ::multicast::clocked::Clocked;
 use ::multicast::group::GroupCommunication;
 use ::multicast::{BestEffort, MulticastPort};

@@ -6,9 +6,10 @@ use kernel::id::NodeId;
 use kernel::property::PropertyInfo;
 use kernel::text::Text;
 use multicast::{Deliver, Multicast};
-use scenarios::run::EncodedObservation;
+use run::EncodedObservation;
 
-use crate::reference::history::{Verdict::*, *};
+use crate::reference::history::Verdict::*;
+use crate::reference::history::*;
 
 type Message = Deliver<Text>;
 

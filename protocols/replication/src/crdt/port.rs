@@ -3,7 +3,7 @@
 use alloc::collections::BTreeSet;
 use core::fmt;
 
-use base::clock::VectorTime;
+use clocks::VectorTime;
 use kernel::prelude::*;
 use kernel::text::Text;
 use macros::payload;

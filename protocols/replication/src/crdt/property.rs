@@ -9,8 +9,8 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use base::clock::VectorTime;
 use base::property_table::properties;
+use clocks::VectorTime;
 use kernel::id::NodeId;
 use kernel::property::{
     CheckResult, Checker, FailurePattern, Ignored, Moment, ObligationSummary, Observation,

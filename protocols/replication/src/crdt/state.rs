@@ -2,7 +2,7 @@
 
 use alloc::collections::{BTreeMap, BTreeSet};
 
-use base::clock::VectorTime;
+use clocks::VectorTime;
 use kernel::prelude::*;
 use kernel::text::Text;
 use macros::payload;

@@ -3,11 +3,11 @@
 use std::cell::RefCell;
 use std::rc::Rc;
 
-use base::link::{AnyLink, Keyring, LinkConfig};
 use engine::sim::{Action, Fault, FaultDuration, Job, Loss, Repeat, Setup, Sim, Trigger};
 use kernel::prelude::*;
 use kernel::property::{CheckResult, Moment, Observation, Property, RunEnd, Violation};
 use kernel::random::{Delay, DrawKey, Purpose};
+use links::{AnyLink, Keyring, LinkConfig};
 use replication::property::checker;
 use replication::{LastWriterWins, RegisterOperation, TimestampKind};
 

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use kernel::property::PropertyInfo;
 use replication::crdt::{CrdtUpdate, ReplicaView};
-use scenarios::run::EncodedObservation;
+use run::EncodedObservation;
 
 use crate::reference::history::*;
 

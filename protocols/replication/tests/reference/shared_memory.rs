@@ -4,9 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use kernel::property::PropertyInfo;
 use replication::shared_memory::{Access, Completion};
-use scenarios::run::EncodedObservation;
+use run::EncodedObservation;
 
-use crate::reference::history::{Verdict::*, *};
+use crate::reference::history::Verdict::*;
+use crate::reference::history::*;
 
 /// The accesses of one process in program order, each with its response.
 type Program = Vec<(Access, Option<Completion>)>;

@@ -118,7 +118,7 @@ impl Hosts {
 }
 
 /// Hashes a key. Hashes for different purposes are independent.
-pub(crate) fn hash_key(key: u64, purpose: &str) -> u64 {
+pub fn hash_key(key: u64, purpose: &str) -> u64 {
     let mut hasher = StableHasher::default();
     hasher.write_bytes(purpose.as_bytes());
     hasher.write_word(key);
@@ -128,7 +128,7 @@ pub(crate) fn hash_key(key: u64, purpose: &str) -> u64 {
 /// Maps a hash to one of `buckets`. Adding a bucket to n buckets moves 1/(n+1) of the hashes, all to the new bucket.
 ///
 /// Source: Lamping and Veach 2014, "A fast, minimal memory, consistent hash algorithm".
-pub(crate) fn consistent_hash(hash: u64, buckets: u32) -> u32 {
+pub fn consistent_hash(hash: u64, buckets: u32) -> u32 {
     let (mut state, mut bucket) = (hash, 0);
     loop {
         // The next jump goes to (bucket + 1) / r, where r is uniform in (0, 1].

@@ -11,11 +11,14 @@ use crate::{CallOutcome, ErrorCause, FailureCause, IdempotencyKey};
 
 /// The parameters of a new call.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(crate) struct NewCall<Q> {
+pub struct NewCall<Q> {
     /// Index of the edge whose policies apply.
     pub edge: usize,
+    /// The key that all attempts share.
     pub key: IdempotencyKey,
+    /// The request that each attempt sends.
     pub request: Q,
+    /// The servers that can handle the request.
     pub hosts: Hosts,
     /// Deadline from outside the edge's policies, on the monotonic clock.
     pub deadline: Option<LocalTime>,
@@ -28,7 +31,7 @@ pub(crate) struct NewCall<Q> {
 
 /// The hosts that can handle a call.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(crate) struct Hosts {
+pub struct Hosts {
     /// The node IDs. The range is not empty.
     pub nodes: Range<u32>,
     /// A host that is out of rotation. It is used only if there is no other host.
@@ -46,12 +49,14 @@ impl From<Range<u32>> for Hosts {
 
 /// A completed call and its outcome.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(crate) struct CompletedCall<Q, R> {
+pub struct CompletedCall<Q, R> {
     /// Sequence number of the call at this caller.
     pub number: u32,
+    /// The parameters with which the call started.
     pub call: NewCall<Q>,
     /// The outcome, before any fallback.
     pub outcome: CallOutcome<R>,
+    /// The cause of the failure, if the call failed.
     pub error: Option<ErrorCause>,
     /// Whether a `Fallback` policy handled the error.
     pub has_fallback: bool,
@@ -59,12 +64,13 @@ pub(crate) struct CompletedCall<Q, R> {
     pub attempts: u32,
     /// The host of the last attempt.
     pub host: Option<NodeId>,
+    /// The parts of the call's latency.
     pub timing: Timing,
 }
 
-/// The time that a call has spent so far. See [`CallSpan`](crate::services::CallSpan).
+/// The time that a call has spent so far.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-pub(crate) struct Timing {
+pub struct Timing {
     pub started: LocalTime,
     pub pool: SimDuration,
     pub connect: SimDuration,

@@ -24,17 +24,17 @@ use super::message::{CallId, CallResult, Message, StreamId, Timer};
 use super::policy::{CallPolicy, RetryBudgetSettings};
 use super::table::Table;
 use crate::{CallOutcome, ErrorCause, Service};
-pub(crate) use balancing::{consistent_hash, hash_key};
+pub use balancing::{consistent_hash, hash_key};
 use call::{AttemptState, Call, Frame, Response, Route, Scope, State, Timing};
-pub(crate) use call::{CompletedCall, Hosts, NewCall};
-pub(crate) use policy::{OnTimeout, Policy, PoolMode};
+pub use call::{CompletedCall, Hosts, NewCall};
+pub use policy::{OnTimeout, Policy, PoolMode};
 use pool::Pools;
 use stack::Step;
 use streams::Stream;
 
 /// The policies and the shared state of the calls to one service.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(crate) struct Edge {
+pub struct Edge {
     policies: Vec<Policy>,
     /// Whether calls inherit the deadline of the request that is being handled, and send the remaining time.
     propagates_deadline: bool,
@@ -53,7 +53,7 @@ pub(crate) struct Edge {
 
 impl Edge {
     /// Creates an edge. `policies` must have fewer than 255 items, of which one is `Balance`.
-    pub(crate) fn new(policies: Vec<Policy>, links_duplicate: bool) -> Edge {
+    pub fn new(policies: Vec<Policy>, links_duplicate: bool) -> Edge {
         let budget = policies.iter().find_map(|policy| match policy {
             Policy::Retry(retry) => Some(RetryBudget::new(RetryBudgetSettings {
                 deposit_permille: retry.budget?,
@@ -75,7 +75,7 @@ impl Edge {
     }
 
     /// Sets the offset of the first host in round-robin order, so that callers need not all start with the same host.
-    pub(crate) fn starting_at(self, cursor: u32) -> Edge {
+    pub fn starting_at(self, cursor: u32) -> Edge {
         Edge { cursor, ..self }
     }
 }
@@ -93,7 +93,7 @@ impl From<&CallPolicy> for Edge {
 /// The state of a process's outgoing calls. After each method that takes an effect sink, the owner must collect the
 /// results with [`Caller::next_completed`].
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(crate) struct Caller<S: Service> {
+pub struct Caller<S: Service> {
     edges: Vec<Edge>,
     incarnation: u32,
     calls: Table<Call<S::Request>>,
@@ -121,7 +121,8 @@ impl<S: Service> Caller<S> {
         self.incarnation = incarnation;
     }
 
-    pub(crate) const fn incarnation(&self) -> u32 {
+    /// Returns the incarnation of the calling node.
+    pub const fn incarnation(&self) -> u32 {
         self.incarnation
     }
 
@@ -141,7 +142,7 @@ impl<S: Service> Caller<S> {
     }
 
     /// Returns the sequence number that the next call will get.
-    pub(crate) fn next_call_number(&self) -> u32 {
+    pub fn next_call_number(&self) -> u32 {
         self.calls.next_number()
     }
 
@@ -161,7 +162,7 @@ impl<S: Service> Caller<S> {
     }
 
     /// Returns the next completed call, if any.
-    pub(crate) fn next_completed<P: RpcLayer<S>>(
+    pub fn next_completed<P: RpcLayer<S>>(
         &mut self,
         fx: &mut impl Effects<P>,
     ) -> Option<CompletedCall<S::Request, S::Reply>> {
@@ -171,7 +172,7 @@ impl<S: Service> Caller<S> {
     }
 
     /// Starts a call.
-    pub(crate) fn call<P: RpcLayer<S>>(
+    pub fn call<P: RpcLayer<S>>(
         &mut self,
         parameters: NewCall<S::Request>,
         fx: &mut impl Effects<P>,

@@ -9,10 +9,9 @@ use alloc::vec::Vec;
 use base::MAX_COUNT;
 use kernel::time::SimDuration;
 
-use crate::ErrorCause;
 use crate::backoff::{Backoff, BackoffKind};
 use crate::policy::{CallPolicy, CircuitBreakerSettings, HedgingPolicy, LoadBalancing};
-use crate::services::permille;
+use crate::{ErrorCause, permille};
 
 /// The maximum number of concurrent calls on a pipelined or multiplexed connection.
 const CALLS_PER_CONNECTION: u32 = 100;
@@ -20,7 +19,7 @@ const CALLS_PER_CONNECTION: u32 = 100;
 /// One stage of a call. Each policy wraps the policies that follow it in the list.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
 #[settings(example = "")]
-pub(crate) enum Policy {
+pub enum Policy {
     /// Limits the time of the rest of the list, and propagates the remaining time to the server and its own calls.
     Deadline {
         /// Time limit.
@@ -63,7 +62,7 @@ pub(crate) enum Policy {
 
 /// The handling of an attempt whose caller stops waiting for it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
-pub(crate) enum OnTimeout {
+pub enum OnTimeout {
     /// The response is ignored, and the server continues to work on the request.
     Abandon,
     /// The response is ignored, and the server drops the request if it is waiting for a thread or a core.
@@ -74,7 +73,7 @@ pub(crate) enum OnTimeout {
 
 /// The settings of a retry policy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
-pub(crate) struct Retry {
+pub struct Retry {
     /// Maximum number of retries.
     #[setting(range = 0..=MAX_COUNT)]
     pub retries: u32,
@@ -168,7 +167,7 @@ impl From<Strategy> for LoadBalancing {
 
 /// The settings of a connection pool.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
-pub(crate) struct PoolSettings {
+pub struct PoolSettings {
     /// Maximum number of connections. They are opened on demand.
     #[setting(range = 1..=MAX_COUNT)]
     pub size: u32,
@@ -197,7 +196,7 @@ pub(crate) struct PoolSettings {
 /// The way in which concurrent calls share a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, macros::Settings)]
 #[settings(example = "")]
-pub(crate) enum PoolMode {
+pub enum PoolMode {
     /// One call per connection, as in HTTP/1.1 and most database drivers.
     OneAtATime,
     /// Up to 100 calls per connection, which the server handles in order, as in Redis.
@@ -207,7 +206,8 @@ pub(crate) enum PoolMode {
 }
 
 impl PoolMode {
-    pub(crate) const fn is_multiplexed(self) -> bool {
+    /// Returns whether the calls on one connection are independent of each other.
+    pub const fn is_multiplexed(self) -> bool {
         matches!(self, PoolMode::Multiplexed)
     }
 

@@ -6,8 +6,8 @@
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
 
-use base::link::tcp::{CloseReason, ConnectionId, SocketEvent, SocketRequest};
 use kernel::prelude::*;
+use links::tcp::{CloseReason, ConnectionId, SocketEvent, SocketRequest};
 
 use super::Caller;
 use super::call::{Call, Frame, Lease, Response, Route, State};
@@ -292,7 +292,7 @@ impl<S: Service> Caller<S> {
     }
 
     /// Handles an event of a connection that this process opened.
-    pub(crate) fn on_socket<P: RpcLayer<S>>(
+    pub fn on_socket<P: RpcLayer<S>>(
         &mut self,
         event: SocketEvent<MessageOf<S>>,
         fx: &mut impl Effects<P>,

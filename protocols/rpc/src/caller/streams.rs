@@ -2,8 +2,8 @@
 
 use alloc::collections::VecDeque;
 
-use base::link::tcp::ConnectionId;
 use kernel::prelude::*;
+use links::tcp::ConnectionId;
 
 use super::Caller;
 use super::policy::PoolSettings;

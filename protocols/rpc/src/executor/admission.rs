@@ -3,16 +3,15 @@
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
-use base::link::tcp::{ConnectionId, SocketEvent, SocketRequest};
 use kernel::prelude::*;
+use links::tcp::{ConnectionId, SocketEvent, SocketRequest};
 
 use super::streams::Stream;
-use super::{Executor, Job, JobTiming, Span};
+use super::{Executor, Job, JobTiming, ServerStatus, Span};
 use crate::caller::PoolMode;
 use crate::layer::{MessageOf, ServerLayer};
 use crate::message::{CallId, CallResult, Deadline, Message, StreamId, Waiter};
 use crate::server_state::{CallStatus, DedupRetention};
-use crate::services::ServerStatus;
 use crate::{IdempotencyKey, Service};
 
 /// A connection that the server has accepted.
@@ -51,7 +50,7 @@ impl<S: Service, T: Clone> Job<S, T> {
 
 impl<S: Service, T: Clone> Executor<S, T> {
     /// Handles a message. For a request, `route` returns the initial task or the result with which to reject it.
-    pub(crate) fn on_message<P: ServerLayer<S>>(
+    pub fn on_message<P: ServerLayer<S>>(
         &mut self,
         Arrival { from, msg }: Arrival<MessageOf<S>>,
         connection: Option<ConnectionId>,
@@ -103,25 +102,13 @@ impl<S: Service, T: Clone> Executor<S, T> {
     }
 
     /// Queues a job that has no caller. It is queued even if the queue is full.
-    pub(crate) fn submit(
-        &mut self,
-        task: T,
-        key: IdempotencyKey,
-        request: S::Request,
-        now: LocalTime,
-    ) {
+    pub fn submit(&mut self, task: T, key: IdempotencyKey, request: S::Request, now: LocalTime) {
         let number = self.jobs.insert(Job::new(task, key, request, now));
         self.workers.admit(number);
     }
 
     /// Like [`Executor::submit`], for a job that needs no thread.
-    pub(crate) fn spawn(
-        &mut self,
-        task: T,
-        key: IdempotencyKey,
-        request: S::Request,
-        now: LocalTime,
-    ) {
+    pub fn spawn(&mut self, task: T, key: IdempotencyKey, request: S::Request, now: LocalTime) {
         let number = self.jobs.insert(Job::new(task, key, request, now));
         self.wake(number);
     }
@@ -274,7 +261,7 @@ impl<S: Service, T: Clone> Executor<S, T> {
     }
 
     /// Registers an accepted connection.
-    pub(crate) fn accept(&mut self, connection: ConnectionId, mode: PoolMode, window: u64) {
+    pub fn accept(&mut self, connection: ConnectionId, mode: PoolMode, window: u64) {
         let inbound =
             Inbound { mode, window, streams: BTreeMap::new(), pending: 0, blocked: Vec::new() };
         self.connections.insert(connection, inbound);
@@ -282,7 +269,7 @@ impl<S: Service, T: Clone> Executor<S, T> {
 
     /// Handles `Writable`, `Idle` and `Closed` for an accepted connection. Requests on a closed connection continue to
     /// run, as in most servers.
-    pub(crate) fn on_socket<P: ServerLayer<S>>(
+    pub fn on_socket<P: ServerLayer<S>>(
         &mut self,
         event: &SocketEvent<MessageOf<S>>,
         fx: &mut impl Effects<P>,

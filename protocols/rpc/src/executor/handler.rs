@@ -18,7 +18,7 @@ pub(crate) type ResultOf<H> = CallResult<<<H as Handler>::Service as SequentialS
 type RequestOf<H> = <<H as Handler>::Service as SequentialSpec>::Request;
 
 /// The application logic of a server, written as a coroutine that the server resumes for each job.
-pub(crate) trait Handler: Sized {
+pub trait Handler: Sized {
     /// The requests, the replies and the durable state.
     type Service: Service;
     /// The local variables of one job.
@@ -50,9 +50,12 @@ pub(crate) trait Handler: Sized {
 }
 
 /// The job that a handler is running.
-pub(crate) struct JobContext<'a, H: Handler> {
+pub struct JobContext<'a, H: Handler> {
+    /// The number that identifies the job on its server.
     pub number: u32,
+    /// The idempotency key of the request.
     pub key: IdempotencyKey,
+    /// The request that the job handles.
     pub request: &'a RequestOf<H>,
     /// Whether the server has dropped the job, which may then only clean up.
     pub is_dropped: bool,
@@ -62,15 +65,29 @@ pub(crate) struct JobContext<'a, H: Handler> {
 }
 
 /// An action that a handler asks its server to perform.
-pub(crate) enum Action<H: Handler> {
+pub enum Action<H: Handler> {
     /// Occupies a core.
     Compute(Sampler),
     /// Waits without a core.
     Wait(SimDuration),
     /// Calls another server, and waits for the result.
-    Call { edge: usize, subcall: u32, request: RequestOf<H>, hosts: Hosts },
+    Call {
+        /// The index of the edge whose policies apply.
+        edge: usize,
+        /// The number that distinguishes this step from the others of its request.
+        subcall: u32,
+        /// The operation to perform.
+        request: RequestOf<H>,
+        /// The servers that can handle the request.
+        hosts: Hosts,
+    },
     /// Applies a request to the durable state. Results in the reply.
-    Execute { subcall: u32, request: RequestOf<H> },
+    Execute {
+        /// The number that distinguishes this step from the others of its request.
+        subcall: u32,
+        /// The operation to perform.
+        request: RequestOf<H>,
+    },
     /// Runs at least one branch in parallel, and waits for all of them. Results in their merged results.
     Fork(Vec<H::Task>),
     /// Sends a message of a streaming response with this size in bytes, and waits for space in the send buffer.

@@ -1,20 +1,19 @@
 //! The life cycle of a job, and the actions that its handler requests.
 
-use base::link::tcp::SocketRequest;
 use kernel::prelude::*;
 use kernel::random::{Delay, Sampler};
+use links::tcp::SocketRequest;
 
 use super::handler::merge_results;
-use super::{Action, Executor, Handler, Job, JobContext, Span};
+use super::{Action, Executor, Handler, Job, JobContext, ServerStatus, Span};
 use crate::caller::NewCall;
 use crate::layer::ServerLayer;
 use crate::message::{CallResult, Message, Timer};
 use crate::server_state::{CommitRecord, DedupRetention, LateRetry, Storage};
-use crate::services::ServerStatus;
 use crate::{Executed, IdempotencyKey, Service};
 
 /// Returns a distribution with a single value.
-pub(crate) fn fixed(duration: SimDuration) -> Sampler {
+pub fn fixed(duration: SimDuration) -> Sampler {
     let sampler = Delay::Fixed(duration).sampler();
     sampler.expect("a fixed delay should be valid")
 }
@@ -183,7 +182,7 @@ impl<S: Service, T: Clone> Executor<S, T> {
     }
 
     /// Applies a request to the durable state, stores its completion record and reports the execution.
-    pub(crate) fn execute<P: ServerLayer<S>>(
+    pub fn execute<P: ServerLayer<S>>(
         &mut self,
         key: IdempotencyKey,
         request: S::Request,

@@ -9,10 +9,10 @@ mod streams;
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
 
-use base::link::tcp::ConnectionId;
 use kernel::prelude::*;
 use kernel::protocol::StateSummary;
 use kernel::random::Sampler;
+use links::tcp::ConnectionId;
 
 use super::caller::{Caller, CompletedCall, Edge};
 use super::layer::ServerLayer;
@@ -20,18 +20,21 @@ use super::message::{CallResult, Timer, Waiter};
 use super::server_state::{DedupRetention, ServerState, Storage};
 use super::table::Table;
 use super::worker_pool::{ServerModel, WorkerPool};
-use crate::services::ServerStatus;
 use crate::{IdempotencyKey, Service};
 use admission::Inbound;
-pub(crate) use handler::{Action, Handler, JobContext};
-pub(crate) use jobs::fixed;
+
+pub use handler::{Action, Handler, JobContext};
+pub use jobs::fixed;
 
 /// The requests in progress at a server, and its durable state. After passing an event to the executor, the owner must
 /// call [`Executor::run`].
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(crate) struct Executor<S: Service, T> {
+pub struct Executor<S: Service, T> {
+    /// The client for the calls that handlers make.
     pub caller: Caller<S>,
+    /// The threads and cores.
     pub workers: WorkerPool,
+    /// The state of the service, and its completion records.
     pub state: ServerState<S>,
     /// The spans that the owner has not collected yet, or `None` if it needs none.
     pub spans: Option<Vec<Span<S>>>,
@@ -73,11 +76,31 @@ struct Job<S: Service, T> {
     timing: JobTiming,
 }
 
-/// The time that a job has spent so far. See [`ServerSpan`](crate::services::ServerSpan).
+/// The result of a request at a server.
+#[macros::payload(Copy)]
+pub enum ServerStatus {
+    /// The handler succeeded.
+    #[display("ok")]
+    Ok,
+    /// The handler failed.
+    #[display("failed")]
+    Failed,
+    /// The server rejected the request because its queue was full.
+    #[display("shed")]
+    Shed,
+    /// The server discarded the request because it was canceled or its deadline had passed.
+    #[display("dropped")]
+    Dropped,
+}
+
+/// The time that a job has spent so far.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-pub(crate) struct JobTiming {
+pub struct JobTiming {
+    /// The time at which the request arrived.
     pub arrived: LocalTime,
+    /// The time spent waiting for a thread or a core.
     pub queue: SimDuration,
+    /// The time spent on the job's own computation and I/O.
     pub service: SimDuration,
     /// The start of the current wait, computation or I/O.
     since: LocalTime,
@@ -85,15 +108,18 @@ pub(crate) struct JobTiming {
 
 /// A record of a finished call, or of a request that was queued or has finished.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(crate) enum Span<S: Service> {
+pub enum Span<S: Service> {
     /// A call, with the subcall number of the request that made it.
     Called(CompletedCall<S::Request, S::Reply>, u32),
+    /// The server queued a request.
     Queued(IdempotencyKey, S::Request),
+    /// The server finished or discarded a request.
     Served(IdempotencyKey, S::Request, ServerStatus, JobTiming),
 }
 
 impl<S: Service, T: Clone> Executor<S, T> {
-    pub(crate) const fn new(
+    /// Creates an idle executor.
+    pub const fn new(
         model: ServerModel,
         edges: Vec<Edge>,
         retention: Option<DedupRetention>,
@@ -116,7 +142,7 @@ impl<S: Service, T: Clone> Executor<S, T> {
     }
 
     /// Starts an incarnation.
-    pub(crate) fn boot<P: ServerLayer<S>>(
+    pub fn boot<P: ServerLayer<S>>(
         &mut self,
         boot: Boot<ServerState<S>>,
         fx: &mut impl Effects<P>,
@@ -132,7 +158,7 @@ impl<S: Service, T: Clone> Executor<S, T> {
     }
 
     /// Discards all jobs, calls and connections without notifying anyone. The durable state is kept.
-    pub(crate) fn reset(&mut self) {
+    pub fn reset(&mut self) {
         self.caller.reset();
         self.workers = WorkerPool::new(self.workers.model);
         self.jobs.clear();
@@ -147,7 +173,7 @@ impl<S: Service, T: Clone> Executor<S, T> {
     }
 
     /// Describes the requests in progress, including those that wait for a worker, a connection or a reply. The count is rounded, so that a long run has few distinct summaries.
-    pub(crate) fn state_summary(&self) -> StateSummary {
+    pub fn state_summary(&self) -> StateSummary {
         let phase = match self.in_flight() {
             0..10 => "under 10 requests",
             10..100 => "10 to 99 requests",
@@ -157,12 +183,12 @@ impl<S: Service, T: Clone> Executor<S, T> {
     }
 
     /// Continues a job after [`Action::Park`].
-    pub(crate) fn wake(&mut self, job: u32) {
+    pub fn wake(&mut self, job: u32) {
         self.runnable.push_back((job, None));
     }
 
     /// Handles a timer.
-    pub(crate) fn on_timer<P: ServerLayer<S>>(&mut self, timer: Timer, fx: &mut impl Effects<P>) {
+    pub fn on_timer<P: ServerLayer<S>>(&mut self, timer: Timer, fx: &mut impl Effects<P>) {
         match timer {
             Timer::Attempt(call) => self.caller.on_timer(call, fx),
             Timer::Read(connection) => self.caller.on_read_timer(connection, fx),
@@ -184,7 +210,7 @@ impl<S: Service, T: Clone> Executor<S, T> {
 
     /// Runs jobs until all of them wait. This is a loop, not recursion, because a job can finish as soon as it starts
     /// and the queue can be long.
-    pub(crate) fn run<H, P>(&mut self, handler: &mut H, fx: &mut impl Effects<P>)
+    pub fn run<H, P>(&mut self, handler: &mut H, fx: &mut impl Effects<P>)
     where
         H: Handler<Service = S, Task = T>,
         P: ServerLayer<S>,

@@ -3,8 +3,8 @@
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
-use base::link::tcp::{ConnectionId, SocketRequest};
 use kernel::prelude::*;
+use links::tcp::{ConnectionId, SocketRequest};
 
 use super::Executor;
 use crate::Service;

@@ -18,7 +18,7 @@ use crate::service::Service;
 /// Any outcome ends a call, including `Unknown`. A crash cancels the pending calls of the client. Clients that are
 /// Byzantine, are excluded or have omitted a message are not checked.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(crate) struct EveryCallAnswered<S: Service> {
+pub struct EveryCallAnswered<S: Service> {
     observer: Observer,
     obligations: Obligations<ExpectedEvent<S::Request>, S::Request>,
     requests: u64,
@@ -36,7 +36,7 @@ enum ExpectedEvent<Q> {
 
 impl<S: Service> EveryCallAnswered<S> {
     /// Creates a checker for any number of processes.
-    pub(crate) const fn new() -> Self {
+    pub const fn new() -> Self {
         EveryCallAnswered {
             observer: Observer::new(),
             obligations: Obligations::new(),

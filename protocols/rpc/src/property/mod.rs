@@ -31,7 +31,7 @@ pub use availability::Availability;
 use base::property_table::properties;
 pub use call_metrics::CallMetrics;
 use deadline_respected::DeadlineRespected;
-pub(crate) use every_call_answered::EveryCallAnswered;
+pub use every_call_answered::EveryCallAnswered;
 use exactly_once_effect::ExactlyOnceEffect;
 use honest_outcome::HonestOutcome;
 pub use latency::Latency;

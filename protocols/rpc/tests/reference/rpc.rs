@@ -7,9 +7,10 @@ use kernel::either::Either;
 use kernel::port::{Ind, Req};
 use kernel::property::PropertyInfo;
 use kernel::time::{LocalTime, SimDuration};
-use rpc::ExampleServices;
-use rpc::{CallEvent, CallOutcome, EffectNumber, Executed, IdempotencyKey, Rpc, Service};
-use scenarios::run::EncodedObservation;
+use rpc::{
+    CallEvent, CallOutcome, EffectNumber, ExampleServices, Executed, IdempotencyKey, Rpc, Service,
+};
+use run::EncodedObservation;
 
 use crate::reference::history::*;
 use crate::reference::linearizability;

@@ -1,9 +1,9 @@
 use std::collections::BTreeSet;
 use std::net::UdpSocket;
 
-use base::link::{ReliableLink, RetransmissionConfig};
 use kernel::prelude::*;
 use kernel::text::Text;
+use links::{ReliableLink, RetransmissionConfig};
 use rand::{Rng, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 

@@ -3,12 +3,12 @@
 use std::net::UdpSocket;
 use std::time::{Duration, Instant};
 
-use base::link::{
+use kernel::prelude::*;
+use kernel::text::Text;
+use links::{
     AuthenticFairLoss, Authenticator, CongestionControl, DEFAULT_MAX_BACKLOG, LoggedLink,
     ReliableLink, RetransmissionConfig, Rto,
 };
-use kernel::prelude::*;
-use kernel::text::Text;
 use tempfile::TempDir;
 
 use super::*;

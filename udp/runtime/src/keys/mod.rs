@@ -15,11 +15,11 @@ use std::fmt;
 use std::path::{Path, PathBuf};
 use std::str::FromStr;
 
-use base::link::{Keyring, PairKeys};
 use base16ct::{lower, mixed};
 use hkdf::Hkdf;
 use kernel::id::NodeId;
 use kernel::wire::encode;
+use links::{Keyring, PairKeys};
 use rand::TryRng;
 use rand::rngs::SysRng;
 use sha2::{Digest, Sha256};

@@ -3,7 +3,7 @@
 
 use alloc::collections::BTreeSet;
 
-use base::clock::LamportTime;
+use clocks::LamportTime;
 use kernel::prelude::*;
 
 use super::{Bug, Maekawa, Message};

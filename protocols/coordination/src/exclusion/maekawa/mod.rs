@@ -18,12 +18,11 @@ mod requester;
 #[cfg(test)]
 mod tests;
 
-use base::clock::{Clock, LamportClock, LamportTime};
+use clocks::{Clock, LamportClock, LamportTime};
 use kernel::prelude::*;
 use macros::payload;
 
-use crate::exclusion::{AutoExit, UNEXPECTED_MESSAGE};
-use crate::exclusion::{Exclusion, ExclusionRequest};
+use crate::exclusion::{AutoExit, Exclusion, ExclusionRequest, UNEXPECTED_MESSAGE};
 use arbiter::Arbiter;
 use requester::Requester;
 

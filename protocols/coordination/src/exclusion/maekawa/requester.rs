@@ -3,7 +3,7 @@
 use alloc::collections::BTreeSet;
 use core::mem::take;
 
-use base::clock::LamportTime;
+use clocks::LamportTime;
 use kernel::prelude::*;
 
 use super::quorum::quorum;

@@ -3,9 +3,9 @@
 use alloc::format;
 
 use base::MAX_COUNT;
-use base::link::SharedLink;
 use kernel::prelude::*;
 use kernel::property::Metric;
+use links::SharedLink;
 
 use super::{Acks, IsrServer, Message, ServerSettings};
 use crate::partitioned_log::log_settings::LogSettings;

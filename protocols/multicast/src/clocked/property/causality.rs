@@ -4,7 +4,7 @@
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
-use base::clock::Timestamp;
+use clocks::Timestamp;
 use kernel::id::NodeId;
 use kernel::port::{Guarantee, Payload};
 use kernel::property::{FailurePattern, Moment, Observation};

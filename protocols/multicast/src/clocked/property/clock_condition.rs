@@ -4,7 +4,7 @@ use alloc::format;
 use alloc::string::String;
 use core::cmp::Ordering;
 
-use base::clock::Timestamp;
+use clocks::Timestamp;
 use kernel::port::{Guarantee, Payload};
 use kernel::property::{CheckResult, Moment, Observation, Property, RunEnd, Violation};
 use kernel::summary::summary;

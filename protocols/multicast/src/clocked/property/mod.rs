@@ -11,13 +11,14 @@ mod clock_condition;
 
 use alloc::boxed::Box;
 
-use base::clock::Timestamp;
 use base::property_table::properties;
+use clocks::Timestamp;
 use kernel::port::Payload;
 use kernel::property::{Adapted, Property, PropertyInfo};
 
 use crate::clocked::port::{Clocked, Indication, Request};
 use crate::property::{self as of_multicast, Guarantees};
+
 pub use clock_condition::{ClockCondition, Rule};
 
 /// Returns the properties that a scenario can assert for a timestamped multicast: first those of the timestamps, then

@@ -1,6 +1,0 @@
-//! Integration tests of the `base` family. They are a module of `tests/suite`.
-
-mod link_properties;
-mod link_recovery;
-mod links;
-pub mod reference;

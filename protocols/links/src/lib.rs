@@ -1,0 +1,50 @@
+//! Point-to-point links (Cachin, Guerraoui and Rodrigues, §2.4).
+
+#![no_std]
+
+extern crate alloc;
+
+mod any;
+mod any_message;
+mod arq;
+mod assumed;
+mod authenticated;
+mod batching;
+pub mod byzantine;
+mod configured;
+mod eliminate_duplicates;
+mod fifo;
+mod flooding;
+mod identity;
+mod logged;
+mod port_spec;
+pub mod property;
+mod reliable;
+mod routing;
+mod shared;
+pub mod standalone;
+mod storage;
+mod stubborn;
+pub mod tcp;
+
+pub use any::{AnyLink, WireMessage};
+pub use any_message::AnyMessage;
+pub use arq::{
+    CongestionControl, DEFAULT_MAX_BACKLOG, DeliveryRecord, Frame, ReceiverState,
+    RetransmissionConfig, Retransmit, Rto, TransmissionId, WINDOW_SIZE, Watermark,
+};
+pub use assumed::AssumedLink;
+pub use authenticated::{AuthenticFairLoss, Authenticator, Keyring, MacTag, PairKeys, Sealed};
+pub use batching::{Batch, BatchConfig, BatchingLink};
+pub use configured::{AnyFrame, LinkConfig};
+pub use eliminate_duplicates::{EliminateDuplicates, Numbered};
+pub use fifo::{FifoFrame, FifoLink, StreamId};
+pub use flooding::{Flooded, Flooding, Ttl};
+pub use identity::IdentityLink;
+pub use logged::{DeliveredLog, LoggedLink};
+pub use port_spec::PointToPoint;
+pub use reliable::{ReliableLink, Upgradable};
+pub use routing::Hop;
+pub use shared::SharedLink;
+pub use storage::{LinkStorage, LinkWrite};
+pub use stubborn::{RetransmitUntil, StubbornConfig, StubbornLink};

@@ -1,0 +1,512 @@
+//! Builds a type-erased engine from a concrete protocol type and the protocol-independent configuration of a scenario.
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::fmt;
+use std::hash::{Hash, Hasher};
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
+use std::rc::Rc;
+use std::sync::Arc;
+
+use engine::sim::{AnyEngine, InstanceConfig, Job, PropertyVerdict, Setup, Sim};
+use kernel::id::NodeId;
+use kernel::overlay::Overlay;
+use kernel::port::{Port, Req};
+use kernel::port_spec::{Explainer, PortSpec, PropertySpec};
+use kernel::property::{
+    CheckResult, ExcludeNodes, Metric, Moment, MostNodes, Observation, Property, Quiescence,
+    ReportExemptions, RunEnd, Violation,
+};
+use kernel::protocol::{Node, Protocol};
+use kernel::protocol_spec::{HostingError, Terminal};
+use kernel::time::{SimDuration, SimTime};
+use kernel::wire;
+use links::byzantine::{Byzantine, ByzantineBehavior};
+use links::{AnyLink, Keyring, LinkConfig, Ttl};
+
+use crate::metrics::split_label;
+use crate::outputs::{OutputChecker, OutputExpectation};
+use crate::protocol_spec::RunnableSpec;
+
+/// A function that returns the keyring of each node.
+pub type Keys = Rc<dyn Fn(NodeId) -> Keyring>;
+
+/// The configuration of a cluster, excluding its protocol.
+pub struct Experiment {
+    /// Network, faults and limits.
+    pub setup: Setup,
+    /// The behaviors of each node that becomes Byzantine during the run. Bit `i` of a node's behavior mask enables
+    /// entry `i` of its list.
+    pub behaviors: BTreeMap<NodeId, Vec<ByzantineBehavior>>,
+    /// The layers between the protocol and the network.
+    pub links: Links,
+    /// Whether a message can reach the protocol more than once.
+    pub may_duplicate: bool,
+    /// The position of the settings in `ProtocolSpec::doubled_capacities` that replace those of the scenario.
+    pub doubled_capacity: Option<usize>,
+    /// The keyring of each node.
+    pub keys: Keys,
+    /// The workload. Jobs refer to the protocol's operations by index.
+    pub jobs: Vec<ScheduledJob>,
+    /// The properties to check and the metrics to collect.
+    pub monitor_config: MonitorConfig,
+    /// In a real-time run, the part of the cluster that this instance of the program runs. `None` in a simulation.
+    pub instance: Option<InstanceConfig>,
+    /// If set, the history in which to record every observation passed to the checkers.
+    pub history: Option<SharedHistory>,
+    /// Receives the [`RunEnd`] when the run finishes, but only if `history` is set.
+    pub recorded_end: Rc<RefCell<Option<RunEnd>>>,
+    /// The terminal for the prints and the debugger of third-party code, if a user watches this execution.
+    pub terminal: Option<Arc<dyn Terminal>>,
+}
+
+/// A workload job.
+pub struct ScheduledJob {
+    /// The operation's index, its schedule and its target nodes.
+    pub job: Job<usize>,
+    /// Whether each repetition includes its sequence number in the payload.
+    pub numbered: bool,
+    /// The index of the repetition that a single request stands for.
+    pub repetition: u64,
+    /// The replacement for the payload of the request, which makes it unique.
+    pub payload: Option<kernel::text::Text>,
+}
+
+impl ScheduledJob {
+    /// Returns the first request of the job, given the request of each operation.
+    pub(crate) fn first_request<P: PortSpec>(&self, requests: &[Req<P>]) -> Req<P> {
+        let mut request = requests[self.job.request].clone();
+        if let (Some(written), Some(unique)) = (P::payload(&mut request), &self.payload) {
+            written.clone_from(unique);
+        }
+        match self.repetition {
+            0 => request,
+            n => P::nth_request(&request, n),
+        }
+    }
+}
+
+/// The properties and metrics requested at a protocol's port.
+#[derive(Clone)]
+pub struct MonitorConfig {
+    /// The properties to check.
+    pub properties: Vec<RequestedProperty>,
+    /// The metrics to collect.
+    pub metrics: Vec<&'static str>,
+    /// Whether any requested metric is a gauge.
+    pub gauges: bool,
+    /// Whether the memory metric is requested.
+    pub memory: bool,
+    /// The overlay of the cluster.
+    pub overlay: Overlay,
+    /// The round duration of a round-based protocol.
+    pub period: Option<SimDuration>,
+}
+
+/// A property to check in a run.
+#[derive(Clone, Debug)]
+pub struct RequestedProperty {
+    /// The property's name.
+    pub name: String,
+    /// The deadline for pending liveness obligations.
+    pub within: SimDuration,
+    /// The nodes to which the property applies.
+    pub scope: NodeScope,
+    /// The operands, if the property is an `outputs` assertion.
+    pub outputs: Option<Arc<OutputExpectation>>,
+}
+
+/// The nodes to which a property applies.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum NodeScope {
+    /// All nodes.
+    All,
+    /// No node, so the property is not checked.
+    None,
+    /// The listed nodes, in ascending order.
+    Only(Vec<NodeId>),
+    /// Any sufficiently large subset of the nodes. Holds the minimum size, in thousandths of the cluster size.
+    Most(u32),
+}
+
+impl NodeScope {
+    /// Restricts a checker to this scope, in a cluster of `nodes` nodes.
+    fn restrict<P: Port>(
+        &self,
+        property: Box<dyn Property<P>>,
+        nodes: u32,
+    ) -> Box<dyn Property<P>> {
+        fn complement(included: &[NodeId], nodes: u32) -> impl Iterator<Item = NodeId> {
+            (0..nodes).map(NodeId).filter(|node| included.binary_search(node).is_err())
+        }
+        match self {
+            NodeScope::All => property,
+            NodeScope::None => Box::new(Unchecked),
+            NodeScope::Most(permille) => {
+                let max_exempt = u64::from(nodes) * u64::from(1_000 - permille) / 1_000;
+                let max_exempt = usize::try_from(max_exempt).unwrap_or(0);
+                Box::new(MostNodes::new(property, max_exempt))
+            }
+            NodeScope::Only(included) => {
+                let excluded = complement(included, nodes).collect();
+                Box::new(ExcludeNodes::new(property, excluded))
+            }
+        }
+    }
+}
+
+/// The checker for [`NodeScope::None`].
+#[derive(Clone, Hash)]
+struct Unchecked;
+
+impl<P: Port> Property<P> for Unchecked {
+    fn observe(&mut self, _: Moment, _: &Observation<'_, P>) -> Result<(), Violation> {
+        Ok(())
+    }
+
+    fn finish(&mut self, _: &RunEnd) -> CheckResult {
+        CheckResult::NotExercised
+    }
+}
+
+/// The layers between a protocol and the network.
+#[derive(Clone, Copy, Debug)]
+pub struct Links {
+    /// The point-to-point link.
+    pub link: LinkConfig,
+    /// The TTL for flooding. If `None`, messages go only to neighbors.
+    pub flooding: Option<Ttl>,
+}
+
+/// An observation recorded at the port by one instance of a real-time cluster.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RecordedObservation {
+    /// The time and event of the observation.
+    pub moment: Moment,
+    /// The observation, with its payload encoded.
+    pub observation: EncodedObservation,
+}
+
+/// A type-erased [`Observation`] with encoded payloads.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum EncodedObservation {
+    /// A node received a request.
+    Requested(NodeId, Vec<u8>),
+    /// A node emitted an indication.
+    Indicated(NodeId, Vec<u8>),
+    /// A node is not a member of the group.
+    Absent(NodeId),
+    /// A node crashed or left the group.
+    Crashed(NodeId),
+    /// A node recovered.
+    Recovered(NodeId),
+    /// A node became Byzantine.
+    Byzantine(NodeId),
+    /// A node omitted a message for the first time.
+    Omitted(NodeId),
+    /// A temporary fault fired. Holds the time at which the fault ends.
+    Disrupted(SimTime),
+    /// A partition healed or a pause ended.
+    Healed,
+}
+
+/// The observations that an instance has recorded so far.
+pub type SharedHistory = Rc<RefCell<Vec<RecordedObservation>>>;
+
+/// Stacks a protocol's layers on the links and attaches the workload and checkers. Byzantine behavior is injected above
+/// the links, because a Byzantine node holds its own keys.
+pub(crate) fn assemble_engine<'s, R: RunnableSpec>(
+    spec: &R,
+    requests: &[Req<R::Port>],
+    mut experiment: Experiment,
+) -> Box<AnyEngine<'s>> {
+    let mut spec = spec.clone();
+    if experiment.may_duplicate {
+        spec.expect_duplicates();
+    }
+    if let Some(terminal) = experiment.terminal.take() {
+        spec.attach_terminal(terminal);
+    }
+    let properties = spec.properties();
+    let behaviors = std::mem::take(&mut experiment.behaviors);
+    let layers = move |node: NodeId| {
+        let node_behaviors = behaviors.get(&node).cloned().unwrap_or_default();
+        Byzantine::new(spec.clone().layers(node), node_behaviors)
+    };
+    let (links, keys) = (experiment.links, Rc::clone(&experiment.keys));
+    build_simulation(experiment, requests, properties, move |node| {
+        layers(node).over::<AnyLink<_, R::Links>>(match links {
+            Links { link, flooding: None } => AnyLink::new(link, keys(node)),
+            Links { link, flooding: Some(ttl) } => AnyLink::flooding(link, keys(node), ttl),
+        })
+    })
+}
+
+fn build_simulation<'s, N: Node<Offers: PortSpec>>(
+    experiment: Experiment,
+    requests: &[Req<N::Offers>],
+    properties: Vec<PropertySpec<N::Offers>>,
+    program: impl Fn(NodeId) -> N + 'static,
+) -> Box<AnyEngine<'s>> {
+    let Experiment { setup, jobs, monitor_config, instance, history, recorded_end, .. } =
+        experiment;
+    let mut sim = match instance {
+        None => Sim::new(setup, program),
+        Some(instance) => Sim::real_time(setup, instance, program),
+    };
+    sim.use_port_spec();
+    for scheduled in jobs {
+        let request = scheduled.first_request::<N::Offers>(requests);
+        let ScheduledJob { job, numbered, .. } = scheduled;
+        sim.add_job(Job {
+            request,
+            nth_request: if numbered {
+                N::Offers::nth_request
+            } else {
+                |request, _| request.clone()
+            },
+            at: job.at,
+            repeat: job.repeat,
+            nodes: job.nodes,
+        });
+    }
+    for monitor in monitor_config.monitors(properties) {
+        match monitor {
+            Monitor::Port(property, within) => sim.watch(property, within),
+            Monitor::Metrics(property) => sim.measure(property),
+            Monitor::Invariant(name) => {
+                let exists = sim.watch_invariant(name);
+                assert!(exists, "the parser should have validated the invariant names");
+            }
+        }
+    }
+    if monitor_config.gauges {
+        sim.watch_gauges();
+    }
+    if monitor_config.memory {
+        sim.watch_memory();
+    }
+    if let Some(history) = history {
+        sim.watch(Box::new(HistoryRecorder(history, recorded_end)), SimDuration::ZERO);
+    }
+    sim.into_erased()
+}
+
+/// A checker or observer attached to a run.
+enum Monitor<'w, P: Port> {
+    /// A checker for a port property, with its liveness deadline.
+    Port(Box<dyn Property<P>>, SimDuration),
+    /// An observer that computes metrics at the port.
+    Metrics(Box<dyn Property<P>>),
+    /// The named invariant over node states.
+    Invariant(&'w str),
+}
+
+impl MonitorConfig {
+    /// Returns the checkers in property order, followed by the observers for the requested metrics. `known` has the
+    /// properties that the protocol adds to those of its port.
+    ///
+    /// This function is compiled once per port, so it uses loops where iterator adapters would generate much more code.
+    fn monitors<P: PortSpec>(&self, mut known: Vec<PropertySpec<P>>) -> Vec<Monitor<'_, P>> {
+        known.append(&mut property_specs());
+        let overlay = &self.overlay;
+        let mut monitors = Vec::new();
+        for RequestedProperty { name, within, scope, outputs } in &self.properties {
+            monitors.push(match (outputs, known.iter().find(|spec| spec.info.name == name)) {
+                (Some(expected), _) => {
+                    let checker =
+                        Box::new(OutputChecker::new(Arc::clone(expected), overlay.nodes()));
+                    Monitor::Port(scope.restrict(checker, overlay.nodes()), *within)
+                }
+                (None, Some(spec)) => {
+                    let property = Box::new(ReportExemptions::new((spec.checker)(overlay)));
+                    Monitor::Port(scope.restrict(property, overlay.nodes()), *within)
+                }
+                (None, None) => Monitor::Invariant(name),
+            });
+        }
+        let mut unobserved = self.metrics.clone();
+        for spec in &P::observers() {
+            if self.requests_any(spec.metrics) {
+                monitors.push(Monitor::Metrics((spec.observer)(overlay, self.period)));
+                remove_metrics(&mut unobserved, spec.metrics);
+            }
+        }
+        for name in unobserved {
+            let (base, label) = split_label(name);
+            if has_metric(P::LABELED_METRICS, base)
+                && let Some(observer) = P::labeled_observer(name, base, label.unwrap_or_default())
+            {
+                monitors.push(Monitor::Metrics(observer));
+            }
+        }
+        monitors
+    }
+
+    fn requests_any(&self, metrics: &[Metric]) -> bool {
+        self.metrics.iter().any(|name| has_metric(metrics, name))
+    }
+
+    /// Checks the recorded history of a finished run.
+    pub(crate) fn check_history<P: PortSpec>(
+        &self,
+        properties: Vec<PropertySpec<P>>,
+        observations: &[RecordedObservation],
+        end: &RunEnd,
+    ) -> Vec<PropertyVerdict> {
+        let verdict = |monitor: Monitor<'_, P>| {
+            let (mut property, within) = match monitor {
+                Monitor::Port(property, within) => (property, within),
+                Monitor::Metrics(property) => (property, SimDuration::MAX),
+                Monitor::Invariant(_) => {
+                    let reason =
+                        "not checked: nodes in separate processes have no global state snapshot";
+                    return PropertyVerdict {
+                        result: CheckResult::Pending(reason.to_owned()),
+                        violated_at: None,
+                        recovery_time: None,
+                    };
+                }
+            };
+            for RecordedObservation { moment, observation } in observations {
+                if let Some(Err(violation)) = observation.decode(|it| property.observe(*moment, it))
+                {
+                    return PropertyVerdict {
+                        result: CheckResult::Violated(violation),
+                        violated_at: Some(*moment),
+                        recovery_time: None,
+                    };
+                }
+            }
+            let end = RunEnd { within, ..end.clone() };
+            PropertyVerdict::from_property(&mut *property, &end)
+        };
+        let mut verdicts = Vec::new();
+        for monitor in self.monitors(properties) {
+            let result = catch_unwind(AssertUnwindSafe(|| verdict(monitor)));
+            verdicts.push(result.unwrap_or_else(
+                |payload| match payload.downcast::<HostingError>() {
+                    Ok(error) => PropertyVerdict {
+                        result: CheckResult::Pending(error.0),
+                        violated_at: None,
+                        recovery_time: None,
+                    },
+                    Err(payload) => resume_unwind(payload),
+                },
+            ));
+        }
+        verdicts
+    }
+}
+
+fn has_metric(metrics: &[Metric], name: &str) -> bool {
+    metrics.iter().any(|it| it.name == name)
+}
+
+fn remove_metrics(names: &mut Vec<&str>, metrics: &[Metric]) {
+    names.retain(|name| !has_metric(metrics, name));
+}
+
+/// A property that always holds and records every observation.
+#[derive(Clone)]
+struct HistoryRecorder(SharedHistory, Rc<RefCell<Option<RunEnd>>>);
+
+/// Hashes nothing. Memory use is measured by hashing, and the history belongs to the caller, so it must not count
+/// against the memory limit.
+impl Hash for HistoryRecorder {
+    fn hash<H: Hasher>(&self, _: &mut H) {}
+}
+
+impl<P: Port> Property<P> for HistoryRecorder {
+    fn observe(
+        &mut self,
+        moment: Moment,
+        observation: &Observation<'_, P>,
+    ) -> Result<(), Violation> {
+        let observation = match observation {
+            Observation::Requested(node, request) => {
+                EncodedObservation::Requested(*node, wire::encode(request))
+            }
+            Observation::Indicated(node, indication) => {
+                EncodedObservation::Indicated(*node, wire::encode(indication))
+            }
+            Observation::Absent(node) => EncodedObservation::Absent(*node),
+            Observation::Crashed(node) => EncodedObservation::Crashed(*node),
+            Observation::Recovered(node) => EncodedObservation::Recovered(*node),
+            Observation::Byzantine(node) => EncodedObservation::Byzantine(*node),
+            Observation::Omitted(node) => EncodedObservation::Omitted(*node),
+            Observation::Disrupted(until) => EncodedObservation::Disrupted(*until),
+            Observation::Healed => EncodedObservation::Healed,
+            // The recorder applies to all nodes, and measures nothing.
+            Observation::Excluded(_)
+            | Observation::WindowStart(_)
+            | Observation::RestartScheduled(_) => return Ok(()),
+        };
+        self.0.borrow_mut().push(RecordedObservation { moment, observation });
+        Ok(())
+    }
+
+    fn finish(&mut self, end: &RunEnd) -> CheckResult {
+        self.1.replace(Some(end.clone()));
+        CheckResult::NotExercised
+    }
+}
+
+impl EncodedObservation {
+    /// Decodes the observation and passes it to `observe`. Returns `None` if the payload is invalid for the port `P`.
+    pub(crate) fn decode<P: Port, T>(
+        &self,
+        observe: impl FnOnce(&Observation<'_, P>) -> T,
+    ) -> Option<T> {
+        Some(match self {
+            Self::Requested(node, bytes) => {
+                observe(&Observation::Requested(*node, &wire::decode(bytes)?))
+            }
+            Self::Indicated(node, bytes) => {
+                observe(&Observation::Indicated(*node, &wire::decode(bytes)?))
+            }
+            Self::Absent(node) => observe(&Observation::Absent(*node)),
+            Self::Crashed(node) => observe(&Observation::Crashed(*node)),
+            Self::Recovered(node) => observe(&Observation::Recovered(*node)),
+            Self::Byzantine(node) => observe(&Observation::Byzantine(*node)),
+            Self::Omitted(node) => observe(&Observation::Omitted(*node)),
+            Self::Disrupted(until) => observe(&Observation::Disrupted(*until)),
+            Self::Healed => observe(&Observation::Healed),
+        })
+    }
+}
+
+/// An [`Explainer`] whose port is erased.
+pub trait AnyExplainer {
+    /// Handles the next observation of a run.
+    fn observe(&mut self, recorded: &RecordedObservation);
+    /// Returns the event that the explanation is about, and its lines. `name` formats a node.
+    fn finish(&self, name: &dyn Fn(NodeId) -> String) -> Option<(Moment, Vec<String>)>;
+}
+
+impl<P: Port> AnyExplainer for Box<dyn Explainer<P>> {
+    fn observe(&mut self, recorded: &RecordedObservation) {
+        recorded.observation.decode(|it| (**self).observe(recorded.moment, it));
+    }
+
+    fn finish(&self, name: &dyn Fn(NodeId) -> String) -> Option<(Moment, Vec<String>)> {
+        (**self).finish(name)
+    }
+}
+
+impl fmt::Debug for Experiment {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Experiment")
+            .field("setup", &self.setup)
+            .field("links", &self.links)
+            .finish_non_exhaustive()
+    }
+}
+
+/// Returns the port's properties plus the built-in `quiescent` property. Every protocol that offers the port can use
+/// them.
+pub(crate) fn property_specs<P: PortSpec>() -> Vec<PropertySpec<P>> {
+    let mut specs = P::properties();
+    specs.push(PropertySpec::new(Quiescence::INFO, |_| Quiescence::default()));
+    specs
+}

@@ -1,0 +1,262 @@
+//! The built-in metrics, which the engine collects in every run.
+
+use engine::sim::{Counters, MessageCount};
+use kernel::property::{MetricUnit, Windowing};
+
+use super::MetricValue;
+
+/// The name of the metric by which sweeps compare protocols.
+pub const MESSAGES_PER_REQUEST: &str = "messages_per_request";
+/// The name of the metric that counts the messages which a protocol sends without any request.
+pub const BACKGROUND_SENDS: &str = "background_sends";
+
+/// The messages that are sent even without requests.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Background {
+    /// The messages of the protocol.
+    pub sends: u64,
+    /// The messages on the network, including those of the links.
+    pub messages: u64,
+}
+
+impl Background {
+    /// Returns the traffic of a run that had no requests.
+    pub const fn of(counters: &Counters) -> Background {
+        Background { sends: counters.sends, messages: counters.messages }
+    }
+}
+
+/// The values of a run or of a time window from which the built-in metrics are computed.
+#[derive(Clone, Copy, Debug)]
+pub struct EngineTotals<'a> {
+    /// The engine's counters.
+    pub counters: &'a Counters,
+    /// Latency of the last delivery in message delays, if it was computed.
+    pub steps: Option<u32>,
+    /// The messages that the protocol sends without its workload, if they are known.
+    pub background: Option<Background>,
+    /// Number of events, as numbered in the trace.
+    pub events: u64,
+    /// Elapsed virtual time, in nanoseconds.
+    pub virtual_time_ns: u64,
+    /// Number of messages still in flight.
+    pub in_flight: u64,
+    /// Number of nodes.
+    pub nodes: u32,
+}
+
+/// A function that extracts a metric from a run. Returns `None` if the value is unknown.
+type MetricExtractor = fn(&EngineTotals<'_>) -> Option<MetricValue>;
+
+/// A metric available in every run.
+pub struct BuiltinMetric {
+    /// The name used in assertions.
+    pub name: &'static str,
+    /// Computes the value.
+    pub extract: MetricExtractor,
+    /// The unit of the value.
+    pub unit: MetricUnit,
+    /// How the metric is evaluated in a time window.
+    pub windowing: Windowing,
+    /// A function that returns the metric's value for one message kind. `None` if the metric is not a sum over
+    /// messages.
+    pub extract_for_kind: Option<fn(MessageCount) -> u64>,
+    /// A short description for `list metrics`.
+    pub description: &'static str,
+}
+
+const fn builtin_metric(
+    name: &'static str,
+    extract: MetricExtractor,
+    description: &'static str,
+) -> BuiltinMetric {
+    BuiltinMetric {
+        name,
+        extract,
+        unit: MetricUnit::Number,
+        windowing: Windowing::Delta,
+        extract_for_kind: None,
+        description,
+    }
+}
+
+/// The metrics available in every run, in display order.
+pub const BUILTIN_METRICS: &[BuiltinMetric] = &[
+    BuiltinMetric {
+        extract_for_kind: Some(|copies| copies.to_others),
+        ..builtin_metric(
+            "messages",
+            |run| Some(run.counters.messages.into()),
+            "messages sent to other nodes, one per receiver, excluding network duplicates",
+        )
+    },
+    BuiltinMetric {
+        extract_for_kind: Some(|copies| copies.with_self),
+        ..builtin_metric(
+            "messages_with_self",
+            |run| Some(run.counters.messages_with_self.into()),
+            "messages sent, including those that nodes sent to themselves",
+        )
+    },
+    builtin_metric(
+        "sends",
+        |run| Some(run.counters.sends.into()),
+        "messages to other nodes that the protocol passed to its links, excluding link-level retransmissions, \
+            acknowledgments and forwarding",
+    ),
+    BuiltinMetric {
+        windowing: Windowing::WholeRun,
+        ..builtin_metric(
+            MESSAGES_PER_REQUEST,
+            |run| {
+                MetricValue::ratio(
+                    run.counters.sends.checked_sub(run.background?.sends)?,
+                    run.counters.requests,
+                )
+            },
+            "message complexity: the protocol's messages per request, without link overhead and background traffic \
+            ((`sends` - `background_sends`) / `requests`)",
+        )
+    },
+    BuiltinMetric {
+        windowing: Windowing::WholeRun,
+        ..builtin_metric(
+            BACKGROUND_SENDS,
+            |run| Some(run.background?.sends.into()),
+            "background traffic, such as heartbeats: `sends` in the same run without its workload",
+        )
+    },
+    BuiltinMetric {
+        windowing: Windowing::WholeRun,
+        ..builtin_metric(
+            "steps",
+            |run| run.steps.map(|steps| u64::from(steps).into()),
+            "latency of the last delivery, in message delays",
+        )
+    },
+    BuiltinMetric {
+        unit: MetricUnit::Size,
+        ..builtin_metric(
+            "bytes",
+            |run| Some(run.counters.bytes.into()),
+            "bytes sent to other nodes, in the canonical encoding",
+        )
+    },
+    builtin_metric(
+        "frames",
+        |run| Some(run.counters.frames.into()),
+        "frames transmitted: one per multicast on a bus, otherwise one per message",
+    ),
+    builtin_metric(
+        "received",
+        |run| Some(run.counters.received.into()),
+        "messages received from other nodes, including network duplicates",
+    ),
+    builtin_metric("lost", |run| Some(run.counters.lost.into()), "messages dropped by random loss"),
+    builtin_metric(
+        "duplicated",
+        |run| Some(run.counters.duplicated.into()),
+        "duplicates created by the network",
+    ),
+    builtin_metric(
+        "corrupted",
+        |run| Some(run.counters.corrupted.into()),
+        "messages dropped because they were corrupted in transit",
+    ),
+    builtin_metric(
+        "overflowed",
+        |run| Some(run.counters.overflowed.into()),
+        "messages dropped because the channel's queue was full",
+    ),
+    builtin_metric(
+        "partitioned",
+        |run| Some(run.counters.partitioned.into()),
+        "messages dropped by a partition",
+    ),
+    builtin_metric(
+        "held",
+        |run| Some(run.counters.held.into()),
+        "messages held until a partition healed",
+    ),
+    builtin_metric(
+        "omitted",
+        |run| Some(run.counters.omitted.into()),
+        "messages dropped by send or receive omission faults",
+    ),
+    builtin_metric(
+        "forgeries_rejected",
+        |run| Some(run.counters.forgeries_rejected.into()),
+        "forged messages rejected by an encrypted or assumed authenticated link",
+    ),
+    builtin_metric(
+        "no_channel",
+        |run| Some(run.counters.no_channel.into()),
+        "messages that were not sent, because the receiver is not a neighbor",
+    ),
+    builtin_metric(
+        "too_large",
+        |run| Some(run.counters.too_large.into()),
+        "messages dropped because they were larger than 64KiB",
+    ),
+    builtin_metric(
+        "fragmented",
+        |run| Some(run.counters.fragmented.into()),
+        "messages that needed more than one packet of `network.mtu`",
+    ),
+    builtin_metric(
+        "from_crashed",
+        |run| Some(run.counters.from_crashed.into()),
+        "messages that were lost because their sender crashed",
+    ),
+    builtin_metric(
+        "to_crashed",
+        |run| Some(run.counters.to_crashed.into()),
+        "messages that arrived at a crashed node",
+    ),
+    BuiltinMetric {
+        windowing: Windowing::LastValue,
+        ..builtin_metric(
+            "in_flight",
+            |run| Some(run.in_flight.into()),
+            "messages in flight, including those held by a partition",
+        )
+    },
+    builtin_metric(
+        "writes",
+        |run| Some(run.counters.writes.into()),
+        "writes to stable storage that became durable",
+    ),
+    builtin_metric(
+        "recoveries",
+        |run| Some(run.counters.recoveries.into()),
+        "node recoveries after a crash",
+    ),
+    builtin_metric(
+        "requests",
+        |run| Some(run.counters.requests.into()),
+        "workload requests submitted to running nodes",
+    ),
+    builtin_metric(
+        "indications",
+        |run| Some(run.counters.indications.into()),
+        "indications at the top-level port: deliveries, decisions, suspicions and call progress",
+    ),
+    builtin_metric(
+        "traffic",
+        |run| {
+            let copies = run.counters.kinds.get("Data").to_others;
+            (copies > 0).then_some(MetricValue::Ratio(copies, u64::from(run.nodes)))
+        },
+        "average number of payload (Data) messages that a node sent to other nodes",
+    ),
+    builtin_metric("events", |run| Some(run.events.into()), "events, as numbered in the trace"),
+    BuiltinMetric {
+        unit: MetricUnit::Time,
+        windowing: Windowing::WholeRun,
+        ..builtin_metric(
+            "virtual_time",
+            |run| Some(run.virtual_time_ns.into()),
+            "virtual time at the end of the run",
+        )
+    },
+];

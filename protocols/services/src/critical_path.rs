@@ -1,0 +1,394 @@
+//! Explains slow and failed calls in a service graph by where their time went.
+//!
+//! The run is repeated without a trace, so its length does not matter. Only the spans of the requests in progress and
+//! of the examples are kept.
+
+use alloc::borrow::ToOwned;
+use alloc::collections::{BTreeMap, VecDeque};
+use alloc::format;
+use alloc::string::{String, ToString};
+use alloc::vec::Vec;
+use core::cmp::Reverse;
+use core::ops::Range;
+
+use kernel::port_spec::{Explainer, RequestSpan, ViolatedBound};
+use kernel::prelude::*;
+use kernel::property::Observation;
+use kernel::summary::pluralize;
+use kernel::text::Text;
+use kernel::time::{Moment, SimTime, format_instant};
+use rpc::executor::ServerStatus;
+use rpc::{CallEvent, ErrorCause, IdempotencyKey};
+
+use super::property::Scope;
+use super::{CallSpan, CallStatus, Indication, ServerSpan, ServiceGraph};
+
+/// The number of finished requests whose spans are kept. A nested call can end after its request.
+const FINISHED_MAX: usize = 1_000;
+/// The maximum number of edges whose errors are listed, and of calls that are listed per request.
+const LISTED_MAX: usize = 4;
+const LINES_MAX: usize = 40;
+
+/// A span, with the node that reported it and the moment at which it ended.
+#[derive(Clone)]
+struct Reported<S> {
+    node: NodeId,
+    end: Moment,
+    span: S,
+}
+
+/// The intervals in which each node was down.
+type Outages = BTreeMap<NodeId, Vec<Range<SimTime>>>;
+
+/// The spans of one request of a client.
+#[derive(Default)]
+struct RequestSpans {
+    calls: Vec<Reported<CallSpan>>,
+    served: Vec<Reported<ServerSpan>>,
+}
+
+/// The search for the call that best illustrates one violated assertion.
+#[derive(Default)]
+pub(super) struct CriticalPath {
+    /// The calls that the assertion covers. `None` selects the calls of the clients.
+    scope: Option<Scope>,
+    window: [Option<SimDuration>; 2],
+    /// The duration to maximize, or `None` to find the first failed call.
+    duration: Option<fn(&CallSpan) -> Option<SimDuration>>,
+    example: Option<Reported<CallSpan>>,
+    /// The number of calls on each edge within the window, by error.
+    edges: BTreeMap<(String, String), BTreeMap<Option<ErrorCause>, u64>>,
+    requests: BTreeMap<IdempotencyKey, RequestSpans>,
+    /// The finished requests, oldest first.
+    finished: VecDeque<IdempotencyKey>,
+    services: BTreeMap<NodeId, Text>,
+    outages: Outages,
+}
+
+impl Explainer<ServiceGraph> for CriticalPath {
+    fn observe(&mut self, end: Moment, observation: &Observation<'_, ServiceGraph>) {
+        match *observation {
+            Observation::Indicated(node, indication) => {
+                self.on_indication(node, end, indication.clone())
+            }
+            Observation::Crashed(node) => {
+                self.outages.entry(node).or_default().push(end.at..SimTime::from_nanos(u64::MAX))
+            }
+            Observation::Recovered(node) => {
+                if let Some(outage) = self.outages.get_mut(&node).and_then(|it| it.last_mut()) {
+                    outage.end = end.at;
+                }
+            }
+            _ => (),
+        }
+    }
+
+    fn finish(&self, name: &dyn Fn(NodeId) -> String) -> Option<(Moment, Vec<String>)> {
+        let example = self.example.as_ref()?;
+        let empty = RequestSpans::default();
+        let mut tree = CallTree {
+            name,
+            spans: self.requests.get(&root(example.span.key)).unwrap_or(&empty),
+            outages: &self.outages,
+            lines: Vec::new(),
+            assigned: Vec::new(),
+            largest: (SimDuration::ZERO, String::new()),
+        };
+        tree.add_call(example, 1);
+        let mut lines = self.failures_by_edge();
+        let kind = self.duration.map_or("first failed", |_| "slowest");
+        let start = format_instant(start(example, example.span.total));
+        lines.push(format!("the {kind} call, {}, started at {start}:", example.span.key));
+        lines.extend(tree.lines);
+        let (time, place) = tree.largest;
+        if time > SimDuration::ZERO {
+            lines.push(format!("the largest part was {} {place}", time.rounded()));
+        }
+        Some((example.end, lines))
+    }
+}
+
+/// Returns the span of a call, which has an even ID, or of a server's attempt to handle it, which has the next ID.
+pub(super) fn request_span(indication: &Indication) -> Option<RequestSpan> {
+    let call_id = |subcall: u32| 2 * u64::from(subcall);
+    let waited = |time: SimDuration, place| match time {
+        SimDuration::ZERO => String::new(),
+        _ => format!(", {} {place}", time.rounded()),
+    };
+    Some(match indication {
+        Indication::Called(span) => RequestSpan {
+            request: root(span.key).to_string(),
+            id: call_id(span.key.subcall),
+            parent: span.parent.map(|it| call_id(it) + 1),
+            description: format!(
+                "calls {}: {}{}{}",
+                span.endpoint.as_str(),
+                span.status,
+                waited(span.pool, "for the pool"),
+                waited(span.retries, "before the last attempt")
+            ),
+            duration_ns: span.total.as_nanos(),
+            is_error: error(span).is_some(),
+        },
+        Indication::Served(span) => RequestSpan {
+            request: root(span.key).to_string(),
+            id: call_id(span.key.subcall) + 1,
+            parent: Some(call_id(span.key.subcall)),
+            description: format!(
+                "handles {}: {}{}",
+                span.endpoint.as_str(),
+                span.status,
+                waited(span.queue, "queued")
+            ),
+            duration_ns: span.total.as_nanos(),
+            is_error: span.status != ServerStatus::Ok,
+        },
+        _ => return None,
+    })
+}
+
+const fn root(key: IdempotencyKey) -> IdempotencyKey {
+    IdempotencyKey { subcall: 0, ..key }
+}
+
+impl CriticalPath {
+    /// Returns `None` unless the bound is about the latency or the success of calls.
+    pub(super) fn new(bound: &ViolatedBound<'_>) -> Option<CriticalPath> {
+        let ViolatedBound { metric, label, is_upper_bound, window } = *bound;
+        let duration: Option<fn(&CallSpan) -> _> = match (metric, is_upper_bound) {
+            ("call_latency", true) => Some(|call| error(call).is_none().then_some(call.total)),
+            ("pool_wait" | "pool_wait_ratio", true) => Some(|call| Some(call.pool)),
+            ("first_message_latency", true) => Some(|call| call.first_message),
+            ("success_ratio" | "throughput" | "availability", false) => None,
+            _ => return None,
+        };
+        let covers_all_calls = duration.is_some() && metric != "call_latency";
+        let scope = label.or(covers_all_calls.then_some("")).map(Scope::new);
+        Some(CriticalPath { scope, window, duration, ..CriticalPath::default() })
+    }
+
+    fn on_indication(&mut self, node: NodeId, end: Moment, indication: Indication) {
+        match indication {
+            Indication::Capacity(capacity) => _ = self.services.insert(node, capacity.service),
+            Indication::Rpc(Either::Left(CallEvent::Started { key, .. })) => {
+                self.requests.insert(key, RequestSpans::default());
+            }
+            Indication::Rpc(Either::Left(CallEvent::Finished { key, .. })) => {
+                self.finished.push_back(key);
+                let example = self.example.as_ref().map(|it| root(it.span.key));
+                if self.finished.len() > FINISHED_MAX {
+                    let oldest = usize::from(Some(self.finished[0]) == example);
+                    self.requests.remove(&self.finished[oldest]);
+                    self.finished.remove(oldest);
+                }
+            }
+            Indication::Served(span) => {
+                if let Some(request) = self.requests.get_mut(&root(span.key)) {
+                    request.served.push(Reported { node, end, span });
+                }
+            }
+            Indication::Called(span) => {
+                let call = Reported { node, end, span };
+                self.on_call(&call);
+                if let Some(request) = self.requests.get_mut(&root(call.span.key)) {
+                    request.calls.push(call);
+                }
+            }
+            _ => (),
+        }
+    }
+
+    fn on_call(&mut self, call: &Reported<CallSpan>) {
+        let caller = self.services.get(&call.node).map_or("", Text::as_str);
+        let (span, [from, until]) = (&call.span, self.window);
+        let at = start(call, span.total).since(SimTime::ZERO);
+        if from.is_some_and(|from| at < from) || until.is_some_and(|until| at >= until) {
+            return;
+        }
+        let is_covered = (self.scope.as_ref())
+            .map_or(span.parent.is_none(), |scope| scope.includes_call(caller, &span.endpoint));
+        let best = self.example.as_ref().map(|it| &it.span);
+        let is_better = match self.duration {
+            Some(duration) => duration(span) > best.and_then(duration),
+            None => {
+                let edge = (caller.to_owned(), span.endpoint.as_str().to_owned());
+                *self.edges.entry(edge).or_default().entry(error(span)).or_default() += 1;
+                best.is_none() && error(span).is_some()
+            }
+        };
+        if is_covered && is_better {
+            self.example = Some(call.clone());
+        }
+    }
+
+    /// Lists the edges with the most failed calls: `api → db.read: 7 of 10 calls failed (5 timed out, 2 rejected)`.
+    fn failures_by_edge(&self) -> Vec<String> {
+        let describe = |((caller, endpoint), counts): (
+            &(String, String),
+            &BTreeMap<Option<ErrorCause>, u64>,
+        )| {
+            let errors = counts.iter().filter_map(|(cause, count)| Some((*count, (*cause)?)));
+            let mut errors: Vec<(u64, ErrorCause)> = errors.collect();
+            errors.sort_by_key(|(count, _)| Reverse(*count));
+            let failed: u64 = errors.iter().map(|(count, _)| count).sum();
+            let causes: Vec<String> =
+                errors.iter().map(|(count, cause)| format!("{cause}: {count}")).collect();
+            let total = pluralize(counts.values().sum(), "call");
+            let line = format!(
+                "{caller} → {endpoint}: {failed} of {total} failed ({})",
+                causes.join(", ")
+            );
+            (failed > 0).then_some((Reverse(failed), line))
+        };
+        let mut lines: Vec<_> = self.edges.iter().filter_map(describe).collect();
+        lines.sort();
+        lines.into_iter().take(LISTED_MAX).map(|(_, line)| line).collect()
+    }
+}
+
+const fn error(call: &CallSpan) -> Option<ErrorCause> {
+    match call.status {
+        CallStatus::Error(cause) => Some(cause),
+        _ => None,
+    }
+}
+
+/// Returns the start of a span with the given duration.
+fn start<S>(reported: &Reported<S>, total: SimDuration) -> SimTime {
+    SimTime::from_nanos(reported.end.at.as_nanos().saturating_sub(total.as_nanos()))
+}
+
+/// The description of a call, its attempts, and the calls that their servers made.
+struct CallTree<'a> {
+    name: &'a dyn Fn(NodeId) -> String,
+    spans: &'a RequestSpans,
+    outages: &'a Outages,
+    lines: Vec<String>,
+    /// The last events of the calls that belong to an attempt.
+    assigned: Vec<u64>,
+    /// The longest time that was spent in one place, and a phrase for that place.
+    largest: (SimDuration, String),
+}
+
+impl CallTree<'_> {
+    /// Adds a line that ends with the nonzero parts of a span. Each part has a name, a duration and a phrase. A part without a phrase is broken down by later lines.
+    fn add_line(&mut self, depth: usize, text: &str, parts: &[(&str, SimDuration, String)]) {
+        let mut shown = Vec::new();
+        for (name, time, place) in parts.iter().filter(|(_, time, _)| *time > SimDuration::ZERO) {
+            shown.push(format!("{name} {}", time.rounded()));
+            if *time > self.largest.0 && !place.is_empty() {
+                self.largest = (*time, place.clone());
+            }
+        }
+        let parts =
+            if shown.is_empty() { String::new() } else { format!(" ({})", shown.join(", ")) };
+        if self.lines.len() < LINES_MAX {
+            self.lines.push(format!("{}{text}{parts}", "  ".repeat(depth)));
+        } else if self.lines.len() == LINES_MAX {
+            self.lines.push("  … and more calls".to_owned());
+        }
+    }
+
+    /// Describes a last attempt that no server finished.
+    fn add_unanswered(&mut self, call: &Reported<CallSpan>, host: NodeId, depth: usize) {
+        let (span, name) = (&call.span, (self.name)(host));
+        let (started, ended) = (start(call, span.total), call.end.at);
+        let mut outages = self.outages.get(&host).into_iter().flatten();
+        let state = match outages.any(|it| it.start <= ended && started < it.end) {
+            true => "was down",
+            false => "did not finish the request",
+        };
+        let accounted = span.pool.saturating_add(span.retries).saturating_add(span.connect);
+        let waited =
+            SimDuration::from_nanos(span.total.as_nanos().saturating_sub(accounted.as_nanos()));
+        let parts = [("waiting", waited, format!("waiting for a response from {name}"))];
+        self.add_line(depth, &format!("{name}: {state}"), &parts);
+    }
+
+    fn add_call(&mut self, call: &Reported<CallSpan>, depth: usize) {
+        let (span, spans) = (&call.span, self.spans);
+        let edge = format!("{} → {}", (self.name)(call.node), span.endpoint.as_str());
+        let attempts = match span.attempts {
+            0 => ", never sent".to_owned(),
+            1 => String::new(),
+            attempts => format!(" and {attempts} attempts"),
+        };
+        let text = format!("{edge}: {} after {}{attempts}", span.status, span.total.rounded());
+        let during = start(call, span.total)..=call.end.at;
+        let attempts = spans.served.iter().filter(|it| it.span.key == span.key);
+        let mut attempts: Vec<_> =
+            attempts.filter(|it| during.contains(&start(it, it.span.total))).collect();
+        attempts.sort_by_key(|it| start(it, it.span.total));
+        // The time of the earlier attempts is then attributed to their parts.
+        let has_all_attempts = attempts.len() >= span.attempts as usize;
+        let retries = if has_all_attempts {
+            String::new()
+        } else {
+            format!("in the earlier attempts and the backoff of {edge}")
+        };
+        let parts = [
+            ("pool", span.pool, format!("waiting for the pool of {edge}")),
+            ("retries", span.retries, retries),
+            ("connect", span.connect, format!("in the handshakes of {edge}")),
+        ];
+        self.add_line(depth, &text, &parts);
+        for served in &attempts {
+            let arrival = format_instant(start(served, served.span.total));
+            let prefix =
+                if span.attempts > 1 { format!("attempt at {arrival}, ") } else { String::new() };
+            self.add_attempt(served, &prefix, depth);
+        }
+        match (span.host, attempts.len()) {
+            (Some(host), 0) => self.add_unanswered(call, host, depth + 1),
+            (_, finished @ 1..) if !has_all_attempts => {
+                let others = pluralize(u64::from(span.attempts) - finished as u64, "other attempt");
+                self.add_line(depth + 1, &format!("no server finished {others}"), &[]);
+            }
+            _ => (),
+        }
+    }
+
+    /// Describes an attempt that a server finished, and the calls of that server.
+    fn add_attempt(&mut self, served: &Reported<ServerSpan>, prefix: &str, depth: usize) {
+        let spans = self.spans;
+        let (server, ServerSpan { status, total, queue, service, .. }) =
+            ((self.name)(served.node), &served.span);
+        let parts = [
+            ("queue", *queue, format!("in the queue of {server}")),
+            ("service", *service, format!("of service time at {server}")),
+        ];
+        self.add_line(
+            depth + 1,
+            &format!("{prefix}{server}: {status} after {}", total.rounded()),
+            &parts,
+        );
+
+        let during = start(served, *total)..=served.end.at;
+        let is_nested = |it: &&Reported<CallSpan>| {
+            it.node == served.node
+                && it.span.parent == Some(served.span.key.subcall)
+                && during.contains(&start(it, it.span.total))
+                && during.contains(&it.end.at)
+        };
+        // Overlapping attempts make the same calls, so each one takes the earliest that is still unassigned.
+        let mut nested: Vec<_> = spans
+            .calls
+            .iter()
+            .filter(|it| !self.assigned.contains(&it.end.event))
+            .filter(is_nested)
+            .collect();
+        nested.sort_by_key(|it| (it.span.key, start(it, it.span.total)));
+        nested.dedup_by_key(|it| it.span.key);
+        self.assigned.extend(nested.iter().map(|it| it.end.event));
+        nested.sort_by_key(|it| Reverse((error(&it.span).is_some(), it.span.total)));
+        let omitted = nested.split_off(nested.len().min(LISTED_MAX));
+        nested.sort_by_key(|it| it.span.key);
+        for call in nested {
+            self.add_call(call, depth + 2);
+        }
+        if !omitted.is_empty() {
+            let text = format!("… and {}", pluralize(omitted.len() as u64, "shorter call"));
+            self.add_line(depth + 2, &text, &[]);
+        }
+    }
+}

@@ -1,0 +1,519 @@
+//! Builds a [`Graph`] from the settings, and reports invalid ones.
+
+mod compiler;
+
+use alloc::borrow::ToOwned;
+use alloc::collections::BTreeMap;
+use alloc::string::String;
+use alloc::vec::Vec;
+use alloc::{format, vec};
+use core::mem::discriminant;
+
+use kernel::prelude::*;
+use kernel::settings::{Named, Span, SpannedText};
+use kernel::text::Text;
+use rpc::LoadBalancing;
+use rpc::caller::{OnTimeout, Policy};
+
+use super::{Endpoint, Graph, ServiceInfo};
+use crate::Operation;
+use crate::program::Op;
+use crate::settings::{ServiceSettings, Store};
+use crate::step::Step;
+use compiler::Compiler;
+
+/// The timeout of an edge that has no time limit. It is the default of Envoy's routes.
+const DEFAULT_TIMEOUT: SimDuration = SimDuration::from_secs(15);
+const SERVICES_MAX: usize = 200;
+const NODES_MAX: u32 = 100_000;
+const POLICIES_MAX: usize = 30;
+/// The maximum number of calls and writes that one request can cause, without retries.
+const SUBCALLS_MAX: u32 = 1_000_000;
+
+/// The state of the construction of a graph.
+pub(crate) struct Builder<'r> {
+    graph: Graph,
+    /// The number of steps compiled so far.
+    work: usize,
+    /// The prefixes of all `Cached` and `Invalidate` steps.
+    cached_prefixes: Vec<String>,
+    invalidations: Vec<SpannedText>,
+    reader: &'r dyn Reader,
+    prefixes: BTreeMap<String, u32>,
+    last_prefix: u32,
+    /// The location of the first call from one service to another.
+    calls: BTreeMap<(usize, usize), Span>,
+    /// The location of each program's handler.
+    spans: Vec<Span>,
+}
+
+impl<'r> Builder<'r> {
+    /// Builds the graph. If an error is reported, the graph is incomplete.
+    pub(crate) fn build(
+        services: &[(SpannedText, ServiceSettings)],
+        reader: &'r dyn Reader,
+    ) -> Graph {
+        let mut builder = Builder {
+            graph: Graph::default(),
+            work: 0,
+            cached_prefixes: Vec::new(),
+            invalidations: Vec::new(),
+            reader,
+            prefixes: BTreeMap::new(),
+            last_prefix: 0,
+            calls: BTreeMap::new(),
+            spans: Vec::new(),
+        };
+        if let Some((name, _)) = services.get(SERVICES_MAX) {
+            builder.error(
+                name.span,
+                format!("more than {SERVICES_MAX} services"),
+                "exceeds the limit",
+            );
+            return builder.graph;
+        }
+        for (name, settings) in services {
+            builder.add_service(name, settings);
+        }
+        for (index, (name, settings)) in services.iter().enumerate() {
+            builder.compile_handlers(index, name.span, settings);
+        }
+        for (index, (_, settings)) in services.iter().enumerate() {
+            builder.add_edges(index, &settings.calls);
+        }
+        let known: Vec<&str> = builder.cached_prefixes.iter().map(String::as_str).collect();
+        for prefix in &builder.invalidations {
+            reader.check_name(prefix.span.into(), "cache prefix", prefix.as_str(), &known);
+        }
+        builder.check_polls();
+        if let Some(order) = builder.callees_first() {
+            builder.number_subcalls(&order);
+        }
+        builder.graph
+    }
+
+    fn error(&self, span: Span, title: impl Into<String>, label: impl Into<String>) {
+        self.reader.error(ErrorKind::OutOfRange, span, title, label);
+    }
+
+    fn check_identifier(&self, name: &SpannedText) {
+        let text = name.as_str();
+        let is_allowed = |c: char| c.is_ascii_alphanumeric() || matches!(c, '_' | '-');
+        if !text.starts_with(|c: char| c.is_ascii_alphabetic())
+            || !text.chars().all(is_allowed)
+            || text.ends_with('-')
+        {
+            let label = "use letters, digits, `_` and `-`, starting with a letter";
+            self.error(name.span, format!("invalid name {}", name.text), label);
+        }
+    }
+
+    /// Adds a service with its nodes and the names of its endpoints.
+    fn add_service(&mut self, name: &SpannedText, settings: &ServiceSettings) {
+        self.check_identifier(name);
+        let added = settings.upgrade.iter().flat_map(|upgrade| &upgrade.on.0);
+        let (kind, mut names) = match settings.store {
+            Some(Store::Lru { .. }) => (Some("cache command"), vec!["get", "set"]),
+            Some(Store::Queue { .. }) => (Some("queue command"), vec!["publish"]),
+            _ => (None, Vec::new()),
+        };
+        for (endpoint, _) in settings.on.0.iter().chain(added) {
+            self.check_identifier(endpoint);
+            if let Some(kind) = kind {
+                self.reader.check_name(endpoint.span.into(), kind, endpoint.as_str(), &names);
+            } else if !names.contains(&endpoint.as_str()) {
+                names.push(endpoint.as_str());
+            }
+        }
+        let Graph { services, endpoints, .. } = &mut self.graph;
+        let first_endpoint = endpoints.len();
+        endpoints.extend(names.iter().map(|endpoint| Endpoint {
+            name: Text::from(format!("{}.{endpoint}", name.as_str()).as_str()),
+            service: services.len(),
+            programs: [None; 2],
+            needs_primary: false,
+        }));
+
+        let first =
+            services.last().map_or(0, |it| it.nodes.end + u32::from(it.autoscaler.is_some()));
+        let shards = settings.shards.max(settings.reshard.map_or(0, |it| it.shards));
+        let replicas = settings.replicas.max(settings.autoscale.map_or(0, |it| it.max));
+        let count = (shards * replicas).min(NODES_MAX + 1);
+        let model = settings.server.model();
+        let service = ServiceInfo {
+            name: name.text.clone(),
+            settings: settings.clone(),
+            model: model.unwrap_or_default(),
+            nodes: first..first + count,
+            autoscaler: settings.autoscale.map(|_| NodeId(first + count)),
+            endpoints: first_endpoint..endpoints.len(),
+            edges: Vec::new(),
+            poll: None,
+        };
+        let autoscales = settings.autoscale.is_some();
+        let has_operations = autoscales || settings.upgrade.is_some() || !settings.kill.is_empty();
+        let problems = [
+            (
+                service.nodes.end > NODES_MAX && first <= NODES_MAX,
+                "brings the number of nodes above 100,000",
+                "reduce `replicas` or `shards`",
+            ),
+            (
+                model.is_none(),
+                "has too little memory for a single thread",
+                "raise `memory`, or lower `costs.thread_memory`",
+            ),
+            (
+                model.is_some_and(|it| it.threads.is_none() && it.queue_limit == 0),
+                "would reject every request",
+                "for an event loop, `queue` limits all requests in progress",
+            ),
+            (
+                service.is_client() && (has_operations || shards > 1 || settings.store.is_some()),
+                "has no handlers",
+                "add handlers with `on`",
+            ),
+            (
+                autoscales && (shards > 1 || settings.store.is_some() || settings.poll.is_some()),
+                "cannot be autoscaled",
+                "it has shards, a store or polling",
+            ),
+            (
+                settings.autoscale.is_some_and(|it| it.max < settings.replicas),
+                "has more replicas than `autoscale.max`",
+                "`replicas` is the minimum",
+            ),
+            (
+                settings.kill.iter().any(|it| it.replica >= count),
+                "lacks a replica that `kill` names",
+                "replicas are numbered from 0",
+            ),
+        ];
+        services.push(service);
+        for (_, title, label) in problems.into_iter().filter(|(is_present, ..)| *is_present) {
+            self.error(name.span, format!("the service {} {title}", name.text), label);
+        }
+    }
+
+    fn compile_handlers(&mut self, service: usize, span: Span, settings: &ServiceSettings) {
+        let built_in = match &settings.store {
+            Some(Store::Lru { .. }) => vec![Op::RunCacheCommand],
+            Some(Store::Queue { to, .. }) => {
+                self.resolve_call(service, to).map_or(Vec::new(), |endpoint| {
+                    vec![Op::Enqueue, Op::Return, Op::Deliver { endpoint }]
+                })
+            }
+            _ => Vec::new(),
+        };
+        for index in self.graph.services[service].endpoints.clone() {
+            let full_name = self.graph.endpoints[index].name.clone();
+            let name = full_name.as_str().rsplit('.').next().unwrap_or_default();
+            let mut is_compiled = false;
+            let mut compile = |handlers: &Named<Vec<Step>>, is_required: bool| {
+                let handler = handlers.0.iter().find(|(it, _)| it.as_str() == name);
+                let (span, steps) = match handler {
+                    Some((name, steps)) => (name.span, steps.as_slice()),
+                    None => is_required.then_some((span, &[][..]))?,
+                };
+                let (program, needs_primary) =
+                    self.add_program((service, span), steps, built_in.clone());
+                let endpoint = &mut self.graph.endpoints[index];
+                let differs =
+                    core::mem::replace(&mut endpoint.needs_primary, needs_primary) != needs_primary;
+                if core::mem::replace(&mut is_compiled, true) && differs && settings.replicas > 1 {
+                    let title = "an upgrade cannot move an endpoint between the primary and the read replicas";
+                    self.error(span, title, "add an endpoint with a new name");
+                }
+                Some(program)
+            };
+            let old = compile(&settings.on, !built_in.is_empty());
+            let new = settings.upgrade.as_ref().and_then(|it| compile(&it.on, false));
+            self.graph.endpoints[index].programs = [old, new.or(old)];
+        }
+        if let Some(poll) = &settings.poll
+            && let Some(endpoint) = self.resolve_call(service, &poll.call)
+        {
+            let location = (service, poll.call.span);
+            let (fetch, _) = self.add_program(location, &[], vec![Op::Poll { endpoint }]);
+            let (each, writes) = self.add_program(location, &poll.each, Vec::new());
+            self.graph.services[service].poll = Some((fetch, each));
+            if writes && settings.replicas * settings.shards > 1 {
+                self.error(
+                    poll.call.span,
+                    "a poller can write to its own database only if it has one node",
+                    "call another service instead",
+                );
+            }
+        }
+    }
+
+    fn add_program(
+        &mut self,
+        location: (usize, Span),
+        steps: &[Step],
+        last: Vec<Op>,
+    ) -> (usize, bool) {
+        let (program, needs_primary) = Compiler::compile(self, location, steps, last);
+        self.graph.programs.push(program);
+        self.spans.push(location.1);
+        (self.graph.programs.len() - 1, needs_primary)
+    }
+
+    /// Returns the endpoint that the service `caller` calls, or reports that it does not exist.
+    fn resolve_call(&mut self, caller: usize, name: &SpannedText) -> Option<usize> {
+        let endpoint = self.graph.find_endpoint(&name.text);
+        let is_callable = |index: &usize| {
+            self.graph.services[self.graph.endpoints[*index].service].cache_entries().is_none()
+        };
+        let Some(endpoint) = endpoint.filter(is_callable) else {
+            self.reader.check_name(
+                name.span.into(),
+                "endpoint",
+                name.as_str(),
+                &self.graph.callable_endpoints(),
+            );
+            return None;
+        };
+        let callee = self.graph.endpoints[endpoint].service;
+        self.calls.entry((caller, callee)).or_insert(name.span);
+        Some(endpoint)
+    }
+
+    /// Returns the endpoint of a queue, or reports that the queue does not exist.
+    fn resolve_queue(&mut self, caller: usize, name: &SpannedText) -> Option<usize> {
+        let queues = self
+            .graph
+            .services
+            .iter()
+            .filter(|it| matches!(it.settings.store, Some(Store::Queue { .. })));
+        let known = Vec::from_iter(queues.map(|it| it.name.as_str()));
+        self.reader.check_name(
+            name.span.into(),
+            "service with `store: Queue(..)`",
+            name.as_str(),
+            &known,
+        );
+        known.contains(&name.as_str()).then(|| self.resolve_call(caller, name))?
+    }
+
+    /// Returns the `get` or `set` endpoint of a cache, or reports that the cache does not exist.
+    fn resolve_cache(&mut self, caller: usize, name: &SpannedText, is_get: bool) -> Option<usize> {
+        let services = self.graph.services.iter().enumerate();
+        let caches = services.filter(|(_, it)| it.cache_entries().is_some());
+        let Some((callee, cache)) = caches.clone().find(|(_, it)| it.name == name.text) else {
+            let known: Vec<&str> = caches.map(|(_, it)| it.name.as_str()).collect();
+            self.reader.check_name(
+                name.span.into(),
+                "service with `store: Lru(..)`",
+                name.as_str(),
+                &known,
+            );
+            return None;
+        };
+        self.calls.entry((caller, callee)).or_insert(name.span);
+        Some(cache.endpoints.start + usize::from(!is_get))
+    }
+
+    /// Returns the number of a named cache prefix, or a new number.
+    fn prefix(&mut self, name: Option<&SpannedText>) -> u32 {
+        self.last_prefix += 1;
+        let new = self.last_prefix;
+        name.map_or(new, |name| *self.prefixes.entry(name.as_str().to_owned()).or_insert(new))
+    }
+
+    /// Adds an edge for each service that `caller` calls. A client can call every service except caches.
+    fn add_edges(&mut self, caller: usize, calls: &Named<Vec<Policy>>) {
+        let services = &self.graph.services;
+        let is_called = |callee: &usize| match services[caller].is_client() {
+            true => {
+                !services[*callee].endpoints.is_empty()
+                    && services[*callee].cache_entries().is_none()
+            }
+            false => self.calls.contains_key(&(caller, *callee)),
+        };
+        let callees: Vec<usize> = (0..services.len()).filter(is_called).collect();
+        let names: Vec<&str> = callees.iter().map(|it| services[*it].name.as_str()).collect();
+        for (name, policies) in &calls.0 {
+            let kind = format!("service that `{}` calls", services[caller].name.as_str());
+            self.reader.check_name(name.span.into(), &kind, name.as_str(), &names);
+            if let Err((title, label)) = check_policies(policies) {
+                self.error(name.span, title, label);
+            }
+        }
+        let edges = callees.into_iter().map(|callee| {
+            let listed = calls.0.iter().find(|(name, _)| name.text == services[callee].name);
+            let mut policies =
+                with_defaults(listed.map_or(Vec::new(), |(_, policies)| policies.clone()));
+            for policy in &mut policies {
+                if let Policy::Pool(pool) = policy {
+                    pool.window = services[callee].settings.tcp.window;
+                }
+            }
+            (callee, policies)
+        });
+        self.graph.services[caller].edges = edges.collect();
+    }
+
+    /// Checks that each poller calls an endpoint that returns the changes of a whole database.
+    fn check_polls(&self) {
+        let Graph { services, endpoints, programs, .. } = &self.graph;
+        for poll in services.iter().filter_map(|it| it.settings.poll.as_ref()) {
+            let Some(endpoint) = self.graph.find_endpoint(&poll.call.text).map(|it| &endpoints[it])
+            else {
+                continue;
+            };
+            let versions = endpoint.programs.iter().flatten();
+            let mut instructions = versions.flat_map(|it| &programs[*it].instructions);
+            let database = &services[endpoint.service];
+            if !instructions.any(|it| matches!(it.op, Op::Execute(Operation::Changes(_)))) {
+                self.error(
+                    poll.call.span,
+                    "the polled endpoint returns no changes",
+                    "its handler needs a `Changes` step",
+                );
+            } else if database.nodes.len() > database.settings.replicas as usize {
+                self.error(
+                    poll.call.span,
+                    "a sharded database cannot be polled",
+                    "has several shards",
+                );
+            }
+        }
+    }
+
+    /// Returns the services in an order in which each follows those that it calls, or reports a cycle.
+    fn callees_first(&self) -> Option<Vec<usize>> {
+        let (count, mut order) = (self.graph.services.len(), Vec::new());
+        let unordered_callee = |caller: usize, order: &[usize]| {
+            let mut callees = self.calls.range((caller, 0)..(caller + 1, 0));
+            callees
+                .find(|((_, callee), _)| !order.contains(callee))
+                .map(|((_, callee), span)| (*callee, *span))
+        };
+        for root in 0..count {
+            let mut path = vec![root];
+            while let Some(&caller) = path.last().filter(|_| !order.contains(&root)) {
+                let Some((callee, span)) = unordered_callee(caller, &order) else {
+                    order.extend(path.pop());
+                    continue;
+                };
+                path.push(callee);
+                let start = path.iter().position(|it| *it == callee)?;
+                if start < path.len() - 1 {
+                    let names: Vec<&str> = path[start..]
+                        .iter()
+                        .map(|it| self.graph.services[*it].name.as_str())
+                        .collect();
+                    let title = format!("the calls form a cycle: {}", names.join(" -> "));
+                    self.error(
+                        span,
+                        title,
+                        "remove this call, or move the called endpoint to a service of its own",
+                    );
+                    return None;
+                }
+            }
+        }
+        Some(order)
+    }
+
+    /// Numbers the calls and writes of each request in depth-first order. The n-th call to an endpoint has the same
+    /// number before and after an upgrade, so a write keeps its identity if a retry reaches the other version.
+    fn number_subcalls(&mut self, callees_first: &[usize]) {
+        let mut totals = vec![0_u32; self.graph.endpoints.len()];
+        for service in callees_first {
+            let service = &self.graph.services[*service];
+            let handlers =
+                service.endpoints.clone().map(|it| (Some(it), self.graph.endpoints[it].programs));
+            let pollers = service.poll.map(|(fetch, each)| (None, [Some(fetch), Some(each)]));
+            for (endpoint, versions) in handlers.chain(pollers).collect::<Vec<_>>() {
+                let (mut numbers, mut total) = (BTreeMap::new(), 0_u32);
+                for program in versions.into_iter().flatten() {
+                    let mut occurrences = BTreeMap::new();
+                    for instruction in &mut self.graph.programs[program].instructions {
+                        let (callee, is_write) = match &instruction.op {
+                            Op::Call { endpoint, .. }
+                            | Op::Cache { endpoint, .. }
+                            | Op::Deliver { endpoint }
+                            | Op::Poll { endpoint } => (Some(*endpoint), false),
+                            Op::Execute(operation) => (None, *operation == Operation::Write),
+                            _ => continue,
+                        };
+                        let occurrence = occurrences.entry((callee, is_write)).or_insert(0_u32);
+                        *occurrence += 1;
+                        instruction.subcall =
+                            *numbers.entry((callee, is_write, *occurrence)).or_insert_with(|| {
+                                let number = total.saturating_add(1);
+                                total = number.saturating_add(callee.map_or(0, |it| totals[it]));
+                                number
+                            });
+                    }
+                    if total > SUBCALLS_MAX {
+                        let title = format!(
+                            "one request to this handler causes more than {SUBCALLS_MAX} calls"
+                        );
+                        return self.error(self.spans[program], title, "reduce the repetitions");
+                    }
+                }
+                if let Some(endpoint) = endpoint {
+                    totals[endpoint] = total;
+                }
+            }
+        }
+    }
+}
+
+/// Checks the policies of an edge. An error is a title and a label.
+fn check_policies(policies: &[Policy]) -> Result<(), (&'static str, &'static str)> {
+    if policies.len() > POLICIES_MAX {
+        return Err(("an edge can have at most 30 policies", "too many policies"));
+    }
+    for (index, policy) in policies.iter().enumerate() {
+        let earlier = &policies[..index];
+        let may_repeat =
+            matches!(policy, Policy::Timeout { .. } | Policy::Breaker(_) | Policy::Limit { .. });
+        if !may_repeat && earlier.iter().any(|it| discriminant(it) == discriminant(policy)) {
+            return Err((
+                "a policy appears twice in this list",
+                "only `Timeout`, `Breaker` and `Limit` can be repeated",
+            ));
+        }
+        let follows_pool = earlier.iter().any(|it| matches!(it, Policy::Pool(_)));
+        match policy {
+            Policy::Hedge(_) if earlier.iter().any(|it| matches!(it, Policy::Balance { .. })) => {
+                return Err((
+                    "a hedged request needs another host",
+                    "put `Hedge` before `Balance`",
+                ));
+            }
+            Policy::Hedge(_) if follows_pool => {
+                return Err((
+                    "a hedged request needs its own connection",
+                    "put `Hedge` before `Pool`",
+                ));
+            }
+            Policy::Balance { strategy: LoadBalancing::ByKey } if follows_pool => {
+                return Err((
+                    "a pooled connection cannot be balanced by key",
+                    "put `Balance(ByKey)` before `Pool`",
+                ));
+            }
+            _ => (),
+        }
+    }
+    Ok(())
+}
+
+/// Adds a time limit and a load balancer to the policies of an edge, unless it has them.
+fn with_defaults(mut policies: Vec<Policy>) -> Vec<Policy> {
+    let pool = policies.iter().position(|it| matches!(it, Policy::Pool(_)));
+    let index = pool.unwrap_or(policies.len());
+    if !policies.iter().any(|it| matches!(it, Policy::Timeout { .. } | Policy::Deadline { .. })) {
+        let (after, then) = (DEFAULT_TIMEOUT, OnTimeout::Abandon);
+        policies.insert(index, Policy::Timeout { after, then });
+    }
+    if !policies.iter().any(|it| matches!(it, Policy::Balance { .. })) {
+        policies.insert(index, Policy::Balance { strategy: LoadBalancing::RoundRobin });
+    }
+    policies
+}

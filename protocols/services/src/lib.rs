@@ -1,0 +1,50 @@
+//! `Services`: a graph of services with handlers, call policies, connections, caches and databases.
+//!
+//! ```text
+//! settings.rs ──▶ graph.rs, program.rs ──▶  instance/  ──▶ rpc::executor ──▶ interpreter.rs
+//!  (scenario)     (validate, compile)       (one node)  └─▶ rpc::caller ──▶ datagrams or links::tcp
+//! ```
+//!
+//! Threads, retries and all other RPC mechanisms are those of the [`rpc`] crate. This crate adds the
+//! data plane (`cache.rs`, `instance/replication.rs`) and the operations (`rollout.rs`, `autoscaler.rs`).
+//!
+//! Fault model: crash-recovery. Only the table of a database is durable.
+
+#![no_std]
+
+extern crate alloc;
+
+mod autoscaler;
+mod cache;
+mod capacities;
+mod critical_path;
+mod data;
+mod framing;
+mod graph;
+mod instance;
+mod interpreter;
+mod keys;
+mod labels;
+mod message;
+mod port;
+mod port_spec;
+mod program;
+pub mod property;
+mod protocol_spec;
+mod queue;
+mod rollout;
+mod server_model;
+mod settings;
+mod step;
+mod telemetry;
+
+pub use data::{
+    CacheAction, CacheCommand, CacheItem, Data, LaterRead, Operation, Reply, Request, Rows, Table,
+    Version,
+};
+pub use message::Datagram;
+pub use port::{Indication, Invoke, Keys, ServiceGraph};
+pub use protocol_spec::ServicesSettings;
+pub use telemetry::{
+    CacheAccess, CacheEvent, CallSpan, CallStatus, Capacity, Peak, ServerSpan, Usage,
+};

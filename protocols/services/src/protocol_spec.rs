@@ -1,0 +1,199 @@
+//! `Services` as a protocol in scenarios.
+
+use alloc::boxed::Box;
+use alloc::format;
+use alloc::string::String;
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+
+use kernel::prelude::*;
+use kernel::property::Metric;
+use kernel::protocol_spec::Shorthand;
+use kernel::settings::{Named, SpannedText};
+use kernel::text::Text;
+use links::tcp::{Segment, Tcp, Tls};
+use rpc::RetryRpcSettings;
+use rpc::layer::MessageOf;
+
+use super::framing::Framing;
+use super::graph::{Builder, SharedGraph};
+use super::instance::Instance;
+use super::message::Datagram;
+use super::program::BODY_MAX;
+use super::queue::QueueLayer;
+use super::settings::ServiceSettings;
+use crate::{Invoke, Rows, ServiceGraph};
+
+/// The name of the client that a graph gets if it declares none.
+const DEFAULT_CLIENT: &str = "client";
+
+/// The settings of `Services`.
+#[derive(Clone, Debug, macros::Settings)]
+#[marks(
+    ..RetryRpcSettings::MARKS,
+    fallback = "a `Fallback` policy replaced an error with an empty response",
+    pool_exhausted = "a call failed because it waited too long for a connection pool",
+    connection_lost = "a connection ended while a call was waiting for its response",
+    coalesced = "a cache miss waited for a concurrent computation of the same key",
+    process_stopped = "a process was killed, stopped for an upgrade or removed by an autoscaler",
+    process_started = "a process restarted after it had stopped",
+    redelivered = "a queue delivered a message again",
+    visibility_timeout = "a message of a queue was not acknowledged within `visibility`",
+    http2_window_full = "a multiplexed connection filled its receiver's fixed `tcp.window`; some HTTP/2 libraries would grow that window",
+    stream_ended = "a `Receive` step failed, because its request had no more messages",
+    stream_unread = "a handler succeeded without a `Receive` for each message of its request, so the rest was not sent",
+    body_in_datagram = "a large body used no bandwidth, because its call has no `Pool` and is a single datagram",
+    scaled_up = "new replicas started to serve requests",
+    scaled_down = "an autoscaler removed replicas",
+)]
+pub struct ServicesSettings {
+    /// The services by name. A service without handlers is a client. If there is none, one called `client` is added.
+    #[setting(name = "services", from = Named<ServiceSettings>, map = build(graph, reader))]
+    graph: SharedGraph,
+    #[setting(value = false)]
+    links_duplicate: bool,
+}
+
+fn build(Named(mut services): Named<ServiceSettings>, reader: &dyn Reader) -> SharedGraph {
+    let is_client = |it: &ServiceSettings| {
+        it.on.0.is_empty() && it.store.is_none() && it.poll.is_none() && it.upgrade.is_none()
+    };
+    let taken = services.iter().find(|(name, _)| name.as_str() == DEFAULT_CLIENT);
+    match (services.last(), taken) {
+        (None, _) => {
+            let label = r#"for example, `services: {"api": (on: {"get": [Cpu("1ms")]})}`"#;
+            reader.error(ErrorKind::Missing, "services", "there are no services", label);
+        }
+        _ if services.iter().any(|(_, settings)| is_client(settings)) => (),
+        (_, Some((name, _))) => {
+            let label = "remove its handlers, or add a service without handlers";
+            reader.error(
+                ErrorKind::Conflict,
+                name.span,
+                "`client` is not a client, and there is no other one",
+                label,
+            );
+        }
+        (Some((name, settings)), None) => {
+            let name = SpannedText { span: name.span, text: Text::from(DEFAULT_CLIENT) };
+            let client = ServiceSettings::client(settings.server);
+            services.push((name, client));
+        }
+    }
+    let graph = Builder::build(&services, reader);
+    let nodes = graph.node_groups().last().map_or(0, |(_, nodes)| nodes.end);
+    reader.has_nodes("services", nodes.into());
+    SharedGraph(Arc::new(graph))
+}
+
+impl ProtocolSpec for ServicesSettings {
+    const INFO: ProtocolInfo = ProtocolInfo {
+        name: "Services",
+        description: "graph of services with retries, pools, caches and databases",
+        messages: MessageComplexity::Approximate("2 per call"),
+        source: "Nygard 2007; Beyer et al. 2016",
+        layers: &["Instance", "Tcp or FairLoss"],
+        shorthand: Some(Shorthand {
+            field: "services",
+            help: "Services that call each other, instead of `protocol` and `nodes`. See `stormglass explain Services`.",
+        }),
+        fault_model: FaultModel::CrashRecovery,
+        not_guaranteed: &["at_most_once_effect", "read_your_writes", "monotonic_reads"],
+        has_own_transport: true,
+        warning_marks: &["process_stopped"],
+        limit_marks: &["body_in_datagram", "http2_window_full", "stream_ended", "stream_unread"],
+        gauges: &[
+            RetryRpcSettings::INFO.gauges[0],
+            Metric::gauge("depth", "messages in a queue, including unacknowledged ones"),
+        ],
+        template: Template {
+            parameters: r#"services: {"hello": (on: {"get": [Cpu("1ms")]})}"#,
+            deadline: "20s",
+        },
+        ..ProtocolInfo::DEFAULT
+    };
+    type Port = ServiceGraph;
+    type Message = Either<Datagram, Segment<MessageOf<Rows>>>;
+    type Links = FairLoss;
+
+    fn check(&self, operation: &dyn Reader, request: &Invoke) {
+        let endpoint = self.graph.find_endpoint(&request.endpoint);
+        let name = endpoint.map_or(&request.endpoint, |it| &self.graph.endpoints[it].name);
+        operation.check_name(
+            "endpoint".into(),
+            "endpoint",
+            name.as_str(),
+            &self.graph.callable_endpoints(),
+        );
+        let mut clients =
+            (0..self.graph.services.len()).filter(|it| self.graph.services[*it].is_client());
+        if request.messages > 0
+            && endpoint
+                .is_some_and(|endpoint| !clients.all(|it| self.graph.can_stream(it, endpoint)))
+        {
+            operation.error(
+                ErrorKind::Unsupported,
+                "messages",
+                "a streaming request needs a multiplexed connection",
+                "add `Pool(size: 1, mode: Multiplexed)` to the `calls` of every client",
+            );
+        }
+        if request.size > BODY_MAX.into() {
+            operation.error(
+                ErrorKind::OutOfRange,
+                "size",
+                "the request is too large",
+                "the limit is 1GiB",
+            );
+        }
+    }
+
+    fn doubled_capacities(&self) -> Vec<(String, Self)> {
+        let graphs = self.graph.doubled_capacities().into_iter();
+        graphs
+            .map(|(name, graph)| {
+                (name, ServicesSettings { graph: SharedGraph(Arc::new(graph)), ..self.clone() })
+            })
+            .collect()
+    }
+
+    fn expect_duplicates(&mut self) {
+        self.links_duplicate = true;
+    }
+
+    fn instrumentation(&self) -> Instrumentation {
+        let faults = self.graph.services.iter().flat_map(|it| {
+            let fields = [
+                (!it.settings.kill.is_empty()).then_some("kill"),
+                it.settings.upgrade.as_ref().map(|_| "upgrade"),
+            ];
+            fields
+                .into_iter()
+                .flatten()
+                .map(|field| format!("services.{}.{field}", it.name.as_str()))
+        });
+        Instrumentation {
+            has_tls: self.graph.services.iter().any(|it| it.settings.tcp.tls != Tls::Off),
+            fault_settings: faults.collect(),
+            labels: Some(Box::new(self.graph.clone())),
+            ..Instrumentation::default()
+        }
+    }
+
+    fn roles(&self) -> Roles {
+        let servers = self.graph.services.iter().filter(|it| !it.is_client());
+        let mut roles = servers.fold(Roles::new("client"), |roles, it| {
+            roles.with("server", it.nodes.clone()).with_node("server", it.autoscaler)
+        });
+        roles.groups = self.graph.node_groups();
+        roles
+    }
+
+    fn layers(self, node: NodeId) -> impl Layers<Self> {
+        let service = self.graph.service_of(node);
+        let ServiceSettings { tcp, store, .. } = &self.graph.services[service].settings;
+        let transport = QueueLayer::new(store.as_ref(), node)
+            .beside(Framing::new(self.graph.clone(), tcp.window).over(Tcp::new(*tcp)));
+        Instance::new(self.graph, node, self.links_duplicate).over(transport)
+    }
+}

@@ -1,0 +1,210 @@
+//! Checks that relate several fields of a scenario.
+
+use kernel::id::NodeId;
+use kernel::time::SimDuration;
+use registry::is_frame_kind;
+
+use super::BehaviorSpec;
+use super::faults::{FaultKind, FaultSpec};
+use super::links::LinkSpec;
+use super::network::Routing;
+use super::scenario::Scenario;
+use super::triggers::TriggerSpec;
+use super::workload::{RequestInterval, RequestSchedule, WorkloadEntry};
+use crate::syntax::diagnostic::{Code, Diagnostic};
+use crate::syntax::fields::Fields;
+use crate::syntax::message_text::{join_names, sanitize_input};
+use crate::syntax::source_span::SourceSpan;
+use crate::syntax::units::format_size;
+
+/// Routing stores every edge, and a complete graph of this size has a million.
+const ROUTED_COMPLETE_NODES_MAX: u32 = 1_024;
+
+/// Rejects an `mtu` that has no effect.
+pub(super) fn check_mtu(f: &mut Fields<'_>, scenario: &Scenario) {
+    if scenario.network.mtu.is_some() && scenario.mtu().is_none() {
+        let label = match scenario.protocol.entry.info.has_own_transport {
+            true => format!("{} has its own transport", scenario.protocol_name),
+            false => format!("`links: {}` does not fragment messages", scenario.links),
+        };
+        let diagnostic = Diagnostic::error(Code::S103, f.span_of("network"), "`mtu` has no effect");
+        let help = "remove `mtu`, or use links such as `Reliable` that send datagrams";
+        f.report(diagnostic.label(label).help(help, Vec::new()));
+    }
+}
+
+/// Estimates the number of distinct payloads of a workload entry. Returns `None` if only a run can determine it.
+pub(super) fn distinct_payloads(scenario: &Scenario, entry: &WorkloadEntry) -> Option<u64> {
+    match &entry.schedule {
+        RequestSchedule::Repeated { every, from, until, count, .. } if entry.is_numbered => {
+            let end = until.unwrap_or(scenario.stop.at).min(scenario.stop.at);
+            let periods = |period: &SimDuration| {
+                end.as_nanos().saturating_sub(from.as_nanos()) / period.as_nanos().max(1)
+            };
+            let nodes = entry.node.size(scenario.nodes);
+            let by_time = match every {
+                RequestInterval::Period(period) => Some(periods(period).saturating_mul(nodes)),
+                RequestInterval::Poisson(mean) => Some(periods(mean)),
+                RequestInterval::Random(_) | RequestInterval::ClosedLoop { .. } => None,
+            };
+            by_time.into_iter().chain(count.map(|it| it.saturating_mul(nodes))).min()
+        }
+        _ => Some(1),
+    }
+}
+
+/// Rejects a workload whose distinct payloads exceed the memory limit, because the checkers keep all of them.
+pub(super) fn check_payload_memory(f: &mut Fields<'_>, scenario: &Scenario) {
+    let mut total = 0_u64;
+    for entry in &scenario.workload {
+        let Some(size) = entry.size else { continue };
+        let payloads = distinct_payloads(scenario, entry).unwrap_or(1);
+        total = total.saturating_add(payloads.saturating_mul(size));
+        if total > scenario.stop.memory {
+            let title = format!(
+                "the payloads exceed `stop.memory`, which is {}",
+                format_size(scenario.stop.memory)
+            );
+            let diagnostic = Diagnostic::error(Code::S105, entry.span, title)
+                .label(format!("about {payloads} payloads of {}", format_size(size)));
+            return f.report(
+                diagnostic
+                    .help("use fewer or smaller payloads, or raise `stop.memory`", Vec::new()),
+            );
+        }
+    }
+}
+
+/// Warns about workload entries and faults that are scheduled after the run ends.
+pub(super) fn warn_if_after_stop(f: &mut Fields<'_>, scenario: &Scenario, stop: SourceSpan) {
+    let end = scenario.stop.at;
+    let line = f.cx.sources.position(stop).0;
+    let has_stop_field = f.has("stop");
+    let warning = |subject: &str, start_time: SimDuration, span: SourceSpan| {
+        let line_suffix = if has_stop_field && stop.source == span.source {
+            format!(" (line {line})")
+        } else {
+            String::new()
+        };
+        let title = format!("{subject} at {start_time}, but the run stops at {end}{line_suffix}");
+        let diagnostic = Diagnostic::warning(Code::W201, span, title).label("too late");
+        if has_stop_field {
+            diagnostic.secondary_label(stop, format!("the run stops at {end}"))
+        } else {
+            diagnostic
+        }
+    };
+    let mut warnings = Vec::new();
+    for entry in &scenario.workload {
+        let (RequestSchedule::Once { at: begin } | RequestSchedule::Repeated { from: begin, .. }) =
+            entry.schedule;
+        if begin > end {
+            warnings.push(warning("this workload entry never runs: it starts", begin, entry.span));
+        }
+    }
+    for fault in &scenario.faults {
+        let begin = match &fault.trigger {
+            Some(TriggerSpec::At(begin) | TriggerSpec::Between(begin, _)) => *begin,
+            Some(TriggerSpec::When(_)) | None => continue,
+        };
+        if begin > end {
+            let effect = if begin <= scenario.horizon() {
+                "can affect only unfinished operations"
+            } else {
+                "never fires"
+            };
+            let subject = format!("this fault {effect}: {}", fault.kind.display_name());
+            warnings.push(warning(&subject, begin, fault.span));
+        }
+    }
+    warnings.into_iter().for_each(|diagnostic| f.report(diagnostic));
+}
+
+/// Checks that the topology and the routing let the protocol reach the nodes that it addresses.
+pub(super) fn check_reachability(f: &mut Fields<'_>, scenario: &Scenario) {
+    let (graph, span) = (&scenario.overlay, f.span_of("topology"));
+    if graph.is_complete() {
+        if scenario.has_detours() && graph.nodes() > ROUTED_COMPLETE_NODES_MAX {
+            let title = format!(
+                "`ShortestPath` supports complete graphs of up to {ROUTED_COMPLETE_NODES_MAX} nodes"
+            );
+            let diagnostic = Diagnostic::error(Code::S107, f.span_of("routing"), title);
+            f.report(
+                diagnostic.label("too many edges").help("use a sparser `topology`", Vec::new()),
+            );
+        }
+        return;
+    }
+    match scenario.routing {
+        Routing::Direct => {
+            let is_sparse =
+                (0..graph.nodes()).any(|it| graph.degree(NodeId(it)) < graph.nodes() - 1);
+            let is_expected =
+                scenario.expect.iter().any(|it| it.kind.metric() == Some("no_channel"));
+            if is_sparse && !is_expected && !scenario.protocol.entry.info.sends_only_to_neighbors {
+                let title = format!("{} assumes a complete graph", scenario.protocol_name);
+                let diagnostic = Diagnostic::warning(Code::W204, span, title);
+                let help =
+                    "add `routing: ShortestPath`, or an assertion such as \"no_channel == 0\"";
+                f.report(
+                    diagnostic
+                        .label("messages to non-neighbors are not sent")
+                        .help(help, Vec::new()),
+                );
+            }
+        }
+        Routing::ShortestPath if !crate::overlay::is_strongly_connected(graph) => {
+            let title = "`ShortestPath` needs a path from every node to every other node";
+            let diagnostic = Diagnostic::error(Code::S107, span, title);
+            let help = "add edges, or use `routing: Flooding` and let some nodes be unreachable";
+            f.report(diagnostic.label("this graph is not connected").help(help, Vec::new()));
+        }
+        Routing::ShortestPath | Routing::Flooding { .. } => {}
+    }
+}
+
+/// Reports faults that make the network lose messages, which contradicts assumed links.
+pub(super) fn check_lossy_faults(f: &Fields<'_>, links: LinkSpec, faults: &[FaultSpec]) {
+    for fault in faults.iter().filter(|_| links.is_assumed()) {
+        if matches!(&fault.kind, FaultKind::Degrade { loss, .. } if !loss.is_never()) {
+            let title = format!("{links} is incompatible with a fault that loses messages");
+            let help =
+                format!("write `links: {}` to simulate the link layer", links.guarantee().name());
+            let diagnostic = Diagnostic::error(Code::S121, fault.span, title);
+            f.report(diagnostic.label("assumed links lose no message").help(help, Vec::new()));
+        }
+    }
+}
+
+/// Rejects a message kind that a script or a Byzantine behavior names but that no message has.
+pub(super) fn check_message_kinds(f: &mut Fields<'_>, scenario: &Scenario) {
+    let (network, spans) = (&scenario.network, &scenario.spans);
+    let delivered =
+        network.delivery_script.iter().flatten().map(|it| (spans.deliver, &it.message.kind, true));
+    let late = network.delayed_messages.iter().map(|it| (spans.late, &it.message.kind, true));
+    let byzantine = scenario.faults.iter().flat_map(|fault| {
+        let behaviors = match &fault.kind {
+            FaultKind::Byzantine { behavior, .. } => &behavior[..],
+            _ => &[],
+        };
+        behaviors.iter().flat_map(BehaviorSpec::kinds).map(|kind| (Some(fault.span), kind, false))
+    });
+    let mut named =
+        delivered.chain(late).chain(byzantine).filter(|(_, kind, _)| !kind.is_empty()).peekable();
+    let Some(kinds) = named.peek().and_then(|_| scenario.protocol.entry.message_kinds()) else {
+        return;
+    };
+    let is_known = |kind: &str, may_be_frame: bool| {
+        kinds.contains(&kind) || may_be_frame && is_frame_kind(kind)
+    };
+    if let Some((Some(span), kind, _)) =
+        named.find(|(_, kind, may_be_frame)| !is_known(kind, *may_be_frame))
+    {
+        let title = format!("`{}` is not a message kind", sanitize_input(kind));
+        let diagnostic =
+            Diagnostic::error(Code::S130, span, title).label("this selects no message");
+        f.report(
+            diagnostic.note(format!("the protocol and its links send: {}", join_names(&kinds))),
+        );
+    }
+}

@@ -1,0 +1,373 @@
+//! Assertions: one-line conditions that are checked against a run.
+//!
+//! ```text
+//! always P          eventually P within T          sometimes P          METRIC op EXPR
+//! METRIC after T op EXPR          METRIC between T and T op EXPR          recovery(METRIC op EXPR) op T
+//! node N outputs PATTERN          every node outputs PATTERN N times within T
+//! ```
+//!
+//! Any assertion may end with `where EXPR`, which enables it only if the condition is true.
+//!
+//! This module defines the parsed form. `parser.rs` parses assertions, `metric.rs` parses those about metrics, and
+//! `vocabulary.rs` resolves the names in them.
+
+mod metric;
+mod outputs;
+mod parser;
+mod vocabulary;
+
+use std::fmt;
+use std::sync::Arc;
+
+use kernel::property::MetricUnit;
+use kernel::time::SimDuration;
+use registry::engine_builder::NodeScope;
+use registry::metrics::{MetricInfo, MetricKind};
+use registry::outputs::OutputExpectation;
+
+use crate::syntax::message_text::{closest_match, sanitize_input};
+use crate::syntax::source_span::SourceSpan;
+
+pub(super) use parser::parse_assertion;
+pub(super) use vocabulary::AssertionVocabulary;
+
+/// One assertion from `expect` or `--expect`.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Assertion {
+    /// The source location of the assertion.
+    pub span: SourceSpan,
+    /// The source text, without the `where` clause.
+    pub text: String,
+    /// The parsed assertion.
+    pub kind: AssertionKind,
+    /// The nodes that the assertion applies to.
+    pub scope: NodeScope,
+    /// The text and value of the `where` condition. The assertion is skipped if the value is false.
+    pub condition: Option<(String, bool)>,
+}
+
+impl Assertion {
+    /// Returns true unless the `where` condition is false.
+    #[must_use]
+    pub fn is_enabled(&self) -> bool {
+        self.condition.as_ref().is_none_or(|(_, holds)| *holds)
+    }
+}
+
+/// The kind of an assertion, with its operands.
+#[derive(Clone, Debug, PartialEq)]
+pub enum AssertionKind {
+    /// A safety property, checked after every event.
+    Always {
+        /// The property name.
+        property: String,
+    },
+    /// A liveness property with a deadline.
+    Eventually {
+        /// The property name.
+        property: String,
+        /// The deadline, measured from the event that creates the obligation.
+        within: SimDuration,
+    },
+    /// A property or a mark that must be reached.
+    Sometimes {
+        /// The name of the property or mark.
+        goal: String,
+    },
+    /// Outputs that match a pattern.
+    Outputs(Arc<OutputExpectation>),
+    /// A bound on a metric over the whole run or a time window.
+    Metric {
+        /// The metric to compare.
+        expr: MetricExpr,
+        /// The unit of the metric.
+        unit: MetricUnit,
+        /// The part of the run to measure.
+        window: TimeWindow,
+        /// The comparison operator.
+        comparison: Comparison,
+        /// The threshold.
+        bound: Threshold,
+        /// The source text of the threshold, for the report.
+        bound_text: String,
+    },
+    /// A bound on the recovery time, which is the time from the last fault until a metric meets a condition and keeps
+    /// meeting it.
+    Recovery {
+        /// The metric to compare.
+        expr: MetricExpr,
+        /// The comparison that holds once the metric has recovered.
+        comparison: Comparison,
+        /// The threshold.
+        bound: Threshold,
+        /// The maximum recovery time.
+        within: SimDuration,
+    },
+}
+
+/// The kind of an assertion, without its arguments.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum AssertionClass {
+    /// A safety property.
+    Always,
+    /// A liveness property.
+    Eventually,
+    /// A goal that some run must reach.
+    Sometimes,
+    /// A result that is specific to the scenario: a bound on a metric or on its recovery time, or an output.
+    Metric,
+}
+
+impl AssertionKind {
+    /// Returns the kind without its arguments.
+    #[must_use]
+    pub const fn class(&self) -> AssertionClass {
+        match self {
+            AssertionKind::Always { .. } => AssertionClass::Always,
+            AssertionKind::Eventually { .. } => AssertionClass::Eventually,
+            AssertionKind::Sometimes { .. } => AssertionClass::Sometimes,
+            AssertionKind::Outputs(_)
+            | AssertionKind::Metric { .. }
+            | AssertionKind::Recovery { .. } => AssertionClass::Metric,
+        }
+    }
+
+    /// Returns the name of the property, mark or metric.
+    #[must_use]
+    pub fn subject(&self) -> &str {
+        match self {
+            AssertionKind::Always { property } | AssertionKind::Eventually { property, .. } => {
+                property
+            }
+            AssertionKind::Sometimes { goal } => goal,
+            AssertionKind::Outputs(_) => "outputs",
+            AssertionKind::Metric { expr, .. } | AssertionKind::Recovery { expr, .. } => {
+                &expr.metric
+            }
+        }
+    }
+
+    /// Returns the name of the metric, if the assertion is about one.
+    #[must_use]
+    pub fn metric(&self) -> Option<&str> {
+        match self {
+            AssertionKind::Metric { expr, .. } | AssertionKind::Recovery { expr, .. } => {
+                Some(&expr.metric)
+            }
+            _ => None,
+        }
+    }
+}
+
+/// A metric expression, such as `messages`, `messages(Ack)` or `p99(call_latency)`.
+#[derive(Clone, Debug, PartialEq)]
+pub struct MetricExpr {
+    /// The statistic to apply to the samples, as in `p99(..)`. `None` for a scalar metric.
+    pub statistic: Option<Statistic>,
+    /// The metric name.
+    pub metric: String,
+    /// The message kind to count, as in `messages(Ack)`. `None` counts all kinds.
+    pub kind: Option<String>,
+}
+
+impl MetricExpr {
+    /// Parses a standalone metric expression and returns it with the metric's metadata. The default statistic is the
+    /// mean for distributions and the maximum for gauges.
+    ///
+    /// # Errors
+    /// Returns an error message if the expression is invalid.
+    pub fn parse(text: &str, metrics: &[MetricInfo]) -> Result<(MetricExpr, MetricInfo), String> {
+        let text = text.trim();
+        let call = text.strip_suffix(')').and_then(|rest| rest.split_once('('));
+        let info = |name: &str| {
+            let metric_info = metrics.iter().find(|info| info.name == name).copied();
+            let suggestion = closest_match(name, metrics.iter().map(|info| info.name));
+            let help = match suggestion {
+                Some(suggestion) => format!("did you mean `{suggestion}`?"),
+                None => "see `stormglass list metrics`".to_owned(),
+            };
+            metric_info.ok_or_else(|| format!("unknown metric `{}` ({help})", sanitize_input(name)))
+        };
+        let (mut statistic, mut kind) = (None, None);
+        let is_labeled = metrics.iter().any(|info| info.name == text);
+        let metric_info = match call.filter(|_| !is_labeled) {
+            None => info(text)?,
+            Some((word, inner)) => match (self::parse_statistic(word.trim()), info(word.trim())) {
+                (Some(parsed), _) => {
+                    statistic = Some(parsed);
+                    info(inner.trim())?
+                }
+                (None, Ok(metric_info)) if metric_info.is_filterable_by_kind => {
+                    kind = Some(inner.trim().to_owned());
+                    metric_info
+                }
+                _ => {
+                    return Err(format!(
+                        "unknown statistic `{}`; expected one of mean, min, max, p1 .. p99",
+                        sanitize_input(word)
+                    ));
+                }
+            },
+        };
+        let default_statistic = match metric_info.kind {
+            MetricKind::Scalar => None,
+            MetricKind::Distribution => Some(Statistic::Mean),
+            MetricKind::Gauge => Some(Statistic::Max),
+        };
+        if default_statistic.is_none() && statistic.is_some() {
+            return Err(format!(
+                "`{}` has only one value per run, so it takes no statistic",
+                metric_info.name
+            ));
+        }
+        let expr = MetricExpr {
+            statistic: statistic.or(default_statistic),
+            metric: metric_info.name.to_owned(),
+            kind,
+        };
+        Ok((expr, metric_info))
+    }
+}
+
+impl fmt::Display for MetricExpr {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let kind_suffix = self.kind.as_ref().map(|kind| format!("({kind})"));
+        let metric = format!("{}{}", self.metric, kind_suffix.unwrap_or_default());
+        match self.statistic {
+            None => f.write_str(&metric),
+            Some(statistic) => write!(f, "{statistic}({metric})"),
+        }
+    }
+}
+
+impl fmt::Display for Statistic {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Statistic::Mean => f.write_str("mean"),
+            Statistic::Min => f.write_str("min"),
+            Statistic::Max => f.write_str("max"),
+            Statistic::Percentile(thousandths) if thousandths % 10 == 0 => {
+                write!(f, "p{}", thousandths / 10)
+            }
+            Statistic::Percentile(thousandths) => write!(f, "p{thousandths}"),
+        }
+    }
+}
+
+/// A time window within a run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum TimeWindow {
+    /// The whole run.
+    WholeRun,
+    /// From the given time to the end of the run.
+    After(SimDuration),
+    /// From the start of the run to the given time.
+    Before(SimDuration),
+    /// From the first time to the second.
+    Between(SimDuration, SimDuration),
+}
+
+impl TimeWindow {
+    /// Returns the start and end of the window. A bound is `None` if the window extends to the start or end of the run.
+    #[must_use]
+    pub const fn bounds(self) -> [Option<SimDuration>; 2] {
+        match self {
+            TimeWindow::WholeRun => [None, None],
+            TimeWindow::After(from) => [Some(from), None],
+            TimeWindow::Before(to) => [None, Some(to)],
+            TimeWindow::Between(from, to) => [Some(from), Some(to)],
+        }
+    }
+}
+
+/// A statistic over the samples of a metric.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Statistic {
+    /// The mean.
+    Mean,
+    /// The minimum.
+    Min,
+    /// The maximum.
+    Max,
+    /// A nearest-rank percentile, in thousandths: `p50` is 500 and `p999` is 999.
+    Percentile(u16),
+}
+
+/// A comparison operator.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Comparison {
+    /// `<`
+    Less,
+    /// `<=`
+    AtMost,
+    /// `>`
+    Greater,
+    /// `>=`
+    AtLeast,
+    /// `==`
+    Equal,
+    /// `!=`
+    NotEqual,
+}
+
+impl Comparison {
+    /// Returns the operator's symbol.
+    #[must_use]
+    pub fn symbol(self) -> &'static str {
+        match self {
+            Comparison::Less => "<",
+            Comparison::AtMost => "<=",
+            Comparison::Greater => ">",
+            Comparison::AtLeast => ">=",
+            Comparison::Equal => "==",
+            Comparison::NotEqual => "!=",
+        }
+    }
+
+    pub(crate) fn from_symbol(symbol: &str) -> Option<Comparison> {
+        use Comparison::{AtLeast, AtMost, Equal, Greater, Less, NotEqual};
+        [Less, AtMost, Greater, AtLeast, Equal, NotEqual]
+            .into_iter()
+            .find(|comparison| comparison.symbol() == symbol)
+    }
+
+    /// Returns whether `left op right` holds.
+    #[must_use]
+    pub fn holds<T: PartialOrd>(self, left: &T, right: &T) -> bool {
+        match self {
+            Comparison::Less => left < right,
+            Comparison::AtMost => left <= right,
+            Comparison::Greater => left > right,
+            Comparison::AtLeast => left >= right,
+            Comparison::Equal => left == right,
+            Comparison::NotEqual => left != right,
+        }
+    }
+}
+
+/// The value that a metric is compared with.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub enum Threshold {
+    /// A number.
+    Number(f64),
+    /// A duration.
+    Time(SimDuration),
+}
+
+/// Parses the name of a statistic, such as `mean` or `p99`.
+pub(crate) fn parse_statistic(name: &str) -> Option<Statistic> {
+    match name {
+        "mean" => Some(Statistic::Mean),
+        "min" => Some(Statistic::Min),
+        "max" => Some(Statistic::Max),
+        _ => {
+            let percent: u16 = name.strip_prefix('p')?.parse().ok()?;
+            match percent {
+                1..=99 => Some(Statistic::Percentile(percent * 10)),
+                999 => Some(Statistic::Percentile(999)),
+                _ => None,
+            }
+        }
+    }
+}

@@ -1,0 +1,119 @@
+//! The scenario file format. Parses a file and its command-line overrides into a [`Scenario`].
+//!
+//! ```text
+//! text ──ron──▶ one level at a time (raw) ──▶ Fields: read, check, record, describe ──▶ Scenario
+//!                 ▲ overrides: variant, -p, --set                  └─▶ all diagnostics
+//! ```
+//!
+//! The `ron` crate checks the syntax. All diagnostics are reported together, including those that appear only after a suggested fix.
+//!
+//! **Each field is declared once.** The call that reads a field also supplies its default and its description, so the
+//! parser, the resolved scenario and `stormglass explain` always agree.
+
+mod axis;
+mod byzantine;
+mod chaos;
+mod checks;
+mod churn;
+mod clocks;
+pub mod confidentiality;
+mod delay;
+pub mod editor;
+mod examples;
+mod expect;
+mod fault_model;
+mod fault_value;
+mod faults;
+mod field_spans;
+mod library;
+mod links;
+mod metric_labels;
+mod names;
+mod network;
+mod nodes;
+pub mod overlay;
+mod parse;
+mod partitions;
+mod read;
+mod regions;
+mod saved_failure;
+mod scenario;
+mod scripted;
+mod settings;
+mod shorthand;
+mod sweep;
+mod sweep_assertions;
+mod syntax;
+mod topology;
+mod tree;
+mod triggers;
+mod workload;
+
+pub use crate::syntax::amount::{Amount, Dimension};
+pub use crate::syntax::codes::{Code, Explanation, UnknownCode};
+pub use crate::syntax::diagnostic::{Diagnostic, Edits, Severity};
+pub use crate::syntax::expr::{Value, evaluate_formula};
+pub use crate::syntax::fields::Fields;
+pub use crate::syntax::file::{
+    BUNDLE_MANIFEST, FAILURES_EXTENSION, is_inside, is_portable_file_name,
+};
+pub use crate::syntax::forms::{Form, Leaf, constructor, list, structure};
+pub use crate::syntax::message_text::{closest_match, sanitize_input};
+pub use crate::syntax::node_names::NodeNames;
+pub use crate::syntax::parse_errors::BYTES_MAX;
+pub use crate::syntax::range::{check_range_notation, parse_range};
+pub use crate::syntax::rate::{Rate, RateError};
+pub use crate::syntax::render::{
+    DiagnosticStyle, render_diagnostic, render_diagnostic_json, render_diagnostic_line,
+};
+pub use crate::syntax::resolved::RonValue;
+pub use crate::syntax::scalars::{
+    flag, integer, number, one_of, one_of_named, positive_time, probability, signed_integer,
+    signed_time, size, text, time,
+};
+pub use crate::syntax::source_span::{SourceId, SourceSpan, Sources};
+pub use crate::syntax::units::{Offset, format_size, format_size_rounded, read_bytes};
+pub use crate::syntax::variation::{FreeSetting, Variation};
+pub use crate::syntax::vocabulary::{FieldDoc, Vocabulary, Word};
+pub use byzantine::BehaviorSpec;
+pub use chaos::{ChaosSettings, FaultFamily};
+pub use clocks::{Drift, Skew};
+pub use delay::delay_distribution;
+pub use engine::sim::{FaultDuration, Loss};
+pub use examples::examples;
+pub use expect::{
+    Assertion, AssertionClass, AssertionKind, Comparison, MetricExpr, Statistic, Threshold,
+    TimeWindow,
+};
+pub use fault_model::StatedFaultModel;
+pub(crate) use fault_value::FaultValue;
+pub use faults::fault_kinds;
+pub use faults::is_fault_end_field;
+pub use faults::{
+    DiskAfterCrash, DiskCapacity, FaultDefinition, FaultKind, FaultSpec, FileDamage, LostReceivers,
+    ResumeOrder,
+};
+pub use field_spans::FieldSpans;
+pub use kernel::protocol_spec::Trust;
+pub use kernel::random::{Delay, Probability};
+pub use library::{library_sources, scenario_summary};
+pub use links::{AssumedGuarantee, LinkLayerSpec, LinkSpec, RetransmitSettings};
+pub use metric_labels::{UnknownLabel, labeled_metric};
+pub use names::name_fault_targets;
+pub use network::{ChannelChanges, ChannelOverride, ChannelSpec, NetworkSpec, Routing, Timing};
+pub use nodes::{NODES_MAX, NodeSet, node, nodes};
+pub(crate) use read::file_value;
+pub use read::read_tree;
+pub use read::{Overrides, ReadResult, Variant, describe, includes_point, read, validate};
+pub use regions::Regions;
+pub use scenario::{Scenario, StopConditions, StopWhen, TraceLevel};
+pub use scripted::{DelayedMessage, MessageSelector, ScriptedDelivery, ScriptedTimer};
+pub use sweep::{PredictedValues, Prediction, Sweep, SweepAxis, SweepSeeds};
+pub use sweep_assertions::{
+    SweepAssertion, SweepAssertionKind, SweepMetric, evaluate_expression, evaluate_threshold,
+};
+pub use triggers::{FaultEnd, FaultInfo, FaultStart, Repetition, TriggerEvent, TriggerSpec};
+pub use workload::{RequestInterval, RequestSchedule, WorkloadEntry};
+
+#[cfg(test)]
+mod tests;

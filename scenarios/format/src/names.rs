@@ -1,0 +1,95 @@
+//! Declares the `names` field, and resolves the names of nodes.
+
+use std::collections::BTreeMap;
+
+use registry::ConfiguredProtocol;
+
+use super::nodes::{NodeSet, nodes};
+use crate::syntax::context::Context;
+use crate::syntax::diagnostic::{Code, Diagnostic};
+use crate::syntax::fields::Fields;
+use crate::syntax::forms::Map;
+use crate::syntax::message_text::sanitize_input;
+use crate::syntax::node_names::{NodeNames, is_valid_name};
+use crate::syntax::resolved::RonValue;
+use crate::syntax::source_span::SourceSpan;
+
+/// Parses `names`. Call this after the number of nodes is known.
+pub(super) fn parse_names(f: &mut Fields<'_>) {
+    let mut members = nodes();
+    members.notation.options.clear();
+    let doc = "Names that can replace node IDs: `{\"leader\": 0, \"east\": 1..=3}`. The first member of `east` is `east.0`.";
+    for (name, span, set) in f.optional("names", Map(members), doc).unwrap_or_default() {
+        let error = |title: String, label| {
+            f.report(Diagnostic::error(Code::S105, span, title).label(label))
+        };
+        let shown = sanitize_input(&name);
+        match set.static_ranges(f.cluster_size()).filter(|it| !it.is_empty()) {
+            _ if !is_valid_name(&name) => error(
+                format!("invalid name `{shown}`"),
+                "use a letter followed by letters, digits, `_` and `-`",
+            ),
+            None => error(format!("`{shown}` has no fixed members"), "list at least one node"),
+            Some(members) => {
+                check_unused(f.cx, &name, span);
+                f.cx.node_names.borrow_mut().declared.push((name, members));
+            }
+        }
+    }
+}
+
+/// Defines a name for each node group of the protocol that `field` configures. Returns their total size.
+pub(super) fn define_groups(
+    f: &Fields<'_>,
+    protocol: Option<&ConfiguredProtocol>,
+    field: &str,
+) -> u32 {
+    let groups = protocol.into_iter().flat_map(|it| it.roles.groups.clone());
+    let mut total = 0;
+    for (name, range) in groups.filter(|(_, range)| !range.is_empty()) {
+        check_unused(f.cx, &name, f.span_of(field));
+        total = total.max(range.end);
+        f.cx.node_names.borrow_mut().groups.push((name, vec![(range.start, range.end - 1)]));
+    }
+    total
+}
+
+/// Reports an error if `name` is already the name of a parameter or of other nodes.
+fn check_unused(cx: &Context<'_>, name: &str, span: SourceSpan) {
+    let error = |title: &str| {
+        let title = format!("`{}` {title}", sanitize_input(name));
+        Diagnostic::error(Code::S106, span, title)
+            .label("ambiguous name")
+            .help("rename one of them", Vec::new())
+    };
+    if let Some(param) = cx.params.borrow().get(name) {
+        cx.report(
+            error("names both nodes and a parameter").secondary_label(param.span, "the parameter"),
+        );
+    } else if cx.node_names.borrow().sets().any(|(other, _)| other == name) {
+        cx.report(error("is already the name of other nodes"));
+    }
+}
+
+/// Replaces the `node` of each fault in a scenario with a name that resolves to the same text. Draws are keyed by that
+/// text, so they do not change.
+pub fn name_fault_targets(mut tree: RonValue, names: &NodeNames) -> RonValue {
+    let sets = names
+        .sets()
+        .map(|(name, members)| (NodeSet::from_members(members).to_ron().to_line(), name));
+    let sets: BTreeMap<String, &String> = sets.collect();
+    if let Some(RonValue::List(faults)) = tree.field_mut("faults") {
+        let targets = faults.iter_mut().filter_map(|fault| fault.field_mut("node"));
+        for target in targets.filter(|target| !target.is_default()) {
+            let text = target.to_line();
+            let name = match text.parse() {
+                Ok(node) => names.name_of(node),
+                Err(_) => sets.get(&text).map(|name| (*name).clone()),
+            };
+            if let Some(name) = name {
+                *target = RonValue::text(&name);
+            }
+        }
+    }
+    tree
+}

@@ -1,0 +1,359 @@
+//! Parses the top level of a scenario.
+
+use kernel::time::SimDuration;
+use registry::{ConfiguredProtocol, RegistryEntry};
+
+use super::checks::{
+    check_lossy_faults, check_message_kinds, check_mtu, check_payload_memory, check_reachability,
+    warn_if_after_stop,
+};
+use super::churn::check_activation_limit;
+use super::expect::{self, Assertion, AssertionKind, AssertionVocabulary};
+use super::fault_model::parse_fault_model;
+use super::faults::parse_faults;
+use super::field_spans::FieldSpans;
+use super::links::parse_links;
+use super::names::{define_groups, parse_names};
+use super::network::{parse_interleaving, parse_network, parse_timing};
+use super::nodes::NODES_MAX;
+use super::scenario::{Scenario, StopConditions, StopWhen, TraceLevel};
+use super::shorthand::{implied_node_count, parse_shorthand, reject_protocol};
+use super::sweep::parse_sweep;
+use super::topology::{build_overlay, graph_node_count, parse_routing, parse_topology};
+use super::workload::{parse_operation, parse_workload};
+use crate::is_portable_file_name;
+use crate::syntax::choices::options;
+use crate::syntax::context::ClusterSize;
+use crate::syntax::diagnostic::{Code, Diagnostic};
+use crate::syntax::fields::{FieldType, Fields};
+use crate::syntax::forms::{Constructor, Form, Leaf, list, structure};
+use crate::syntax::message_text::sanitize_input;
+use crate::syntax::params::parse_params;
+use crate::syntax::raw::{RawRon, ShallowValue};
+use crate::syntax::resolved::RonValue;
+use crate::syntax::scalars::{integer, size, text, time, to_quoted_ron, to_unquoted_ron};
+use crate::syntax::source_span::SourceSpan;
+use crate::syntax::units::{format_size, format_size_rounded};
+use crate::syntax::vocabulary::{NOTHING, Vocabulary};
+
+/// Parses all fields. `extra_assertions` holds the assertions from the command line. If no scenario can be built,
+/// reports an error and returns `None`.
+pub(super) fn parse_scenario(
+    f: &mut Fields<'_>,
+    variant: Option<&str>,
+    extra_assertions: &[RawRon<'_>],
+    registry: &[RegistryEntry],
+) -> Option<Scenario> {
+    let name = parse_name(f, variant);
+    let description = text().or(String::new());
+    let description = f.field("about", description, "One-sentence description of the scenario");
+    let params = parse_params(f);
+    let seed = f.field("seed", integer(0..=u64::MAX).or(0), "Seed for all random choices");
+    let (shorthand, mut protocol) = parse_shorthand(f, registry).unzip();
+    let protocol_field = shorthand.unwrap_or("protocol");
+    let mut grouped_nodes = define_groups(f, protocol.as_ref(), protocol_field);
+    // `nodes` is optional if the topology comes from a graph file or the scenario has a shorthand.
+    let explicit_nodes = (f.has("nodes") || f.is_describing()).then(|| parse_node_count(f));
+    let topology = parse_topology(f);
+    let nodes = explicit_nodes
+        .or_else(|| graph_node_count(f, &topology))
+        .or_else(|| shorthand.map(|field| implied_node_count(f, field, grouped_nodes)))
+        .unwrap_or_else(|| parse_node_count(f));
+    let (overlay, edge_delays) = build_overlay(f, &topology, nodes, seed);
+    let routing = parse_routing(f);
+    parse_names(f);
+    // The protocol is parsed before the network, which can refer to its node groups.
+    if let Some(field) = shorthand {
+        reject_protocol(f, field);
+    } else {
+        protocol = parse_protocol(f, registry);
+        grouped_nodes = define_groups(f, protocol.as_ref(), protocol_field);
+    }
+    f.has_nodes(protocol_field, grouped_nodes.into());
+    let mut spans = FieldSpans::default();
+    let network = structure(|f| {
+        (spans.loss, spans.duplicate) = (f.span_if_present("loss"), f.span_if_present("duplicate"));
+        spans.corrupt = f.span_if_present("corrupt");
+        (spans.deliver, spans.late) = (f.span_if_present("deliver"), f.span_if_present("late"));
+        parse_network(f)
+    });
+    let network =
+        f.field("network", network, "Network model: latency, loss, duplication and bandwidth");
+    let timing = parse_timing(f);
+    f.move_to_end("protocol");
+    spans.protocol = f.span_if_present(protocol_field);
+    let protocol_name = protocol.as_ref().map_or("", |it| it.entry.info.name);
+    let (protocol_text, protocol_brief) = match f.resolved_value(protocol_field) {
+        Some(ron) if shorthand.is_some() => (
+            format!("{protocol_name}({protocol_field}: {})", ron.to_line()),
+            protocol_name.to_owned(),
+        ),
+        // The settings of a black box describe a whole deployment, which is too long for a headline.
+        Some(ron)
+            if protocol.as_ref().is_some_and(|it| it.nodes == registry::NodeKind::BlackBox) =>
+        {
+            (ron.to_line(), protocol_name.to_owned())
+        }
+        Some(ron) => (ron.to_line(), ron.to_brief_line()),
+        None => Default::default(),
+    };
+    let links = parse_links(f, protocol.as_ref(), &network, &spans);
+    let workload = parse_workload(f, protocol.as_mut(), shorthand.is_some());
+    let stated_fault_model = parse_fault_model(f);
+    let faults = parse_faults(f, protocol.as_ref());
+    check_lossy_faults(f, links, &faults);
+    spans.interleaving = f.span_if_present("interleaving");
+    let interleaving = parse_interleaving(f);
+    let vocabulary = protocol.as_ref().map(|it| AssertionVocabulary::new(protocol_name, it));
+    let mut expect = parse_assertions(f, extra_assertions, vocabulary.as_ref());
+    if let Some(property) = protocol.as_ref().and_then(|it| it.entry.info.implied_property) {
+        let kind = AssertionKind::Always { property: property.to_owned() };
+        if expect.iter().all(|it| it.kind != kind) {
+            let (span, text) = (
+                f.span_if_present("protocol").unwrap_or(f.opening_span),
+                format!("always {property}"),
+            );
+            expect.push(Assertion {
+                span,
+                text,
+                kind,
+                scope: registry::engine_builder::NodeScope::All,
+                condition: None,
+            });
+        }
+    }
+    let doc = "Exact list of the properties that are expected to be violated";
+    let violations = f.field("expect_violation", list(text().spanned()), doc);
+    for (span, property) in &violations {
+        if let Some(vocabulary) = &vocabulary {
+            vocabulary.check_property(f.cx, *span, property);
+        }
+    }
+    warn_unchecked_violations(f, &violations, &expect);
+    let stop_span = f.span_of("stop");
+    let doc = "Stop conditions. The run ends as soon as one is met.";
+    let stop = f.field("stop", structure(parse_stop_conditions), doc);
+    let traces = TRACE_LEVELS.choice().or(TraceLevel::Messages);
+    let trace = f.field("trace", traces, "Level of detail of the trace");
+    let sweep = parse_sweep(f, vocabulary.as_ref());
+    let notation = FieldType::required("map of named overrides").or("{}");
+    let doc = "Named variants of this scenario, each with the fields that it overrides. `set: {\"path\": value}` works like `--set`.";
+    f.take("variants", notation, doc);
+
+    let parsed = Scenario {
+        name,
+        description,
+        seed,
+        params,
+        nodes,
+        names: f.cx.node_names.take(),
+        topology,
+        overlay,
+        edge_delays,
+        routing,
+        network,
+        timing,
+        protocol: protocol?,
+        protocol_name,
+        protocol_text,
+        protocol_brief,
+        free_settings: f.cx.free_settings.take(),
+        links,
+        workload,
+        stated_fault_model,
+        faults,
+        interleaving,
+        expect,
+        expect_violation: violations.into_iter().map(|(_, property)| property).collect(),
+        stop,
+        trace,
+        sweep,
+        measure: Vec::new(),
+        spans,
+        parsed: None,
+    };
+    // An interleaving issues requests regardless of their times.
+    if parsed.interleaving.is_none() {
+        warn_if_after_stop(f, &parsed, stop_span);
+    }
+    check_memory_limit(f, &parsed, stop_span);
+    check_activation_limit(f, &parsed);
+    check_reachability(f, &parsed);
+    check_mtu(f, &parsed);
+    check_message_kinds(f, &parsed);
+    check_payload_memory(f, &parsed);
+    Some(parsed)
+}
+
+/// Rejects a cluster that would exceed the memory limit even if its nodes had no protocol state.
+fn check_memory_limit(f: &mut Fields<'_>, parsed: &Scenario, stop: SourceSpan) {
+    let required = parsed.minimum_memory();
+    let limit = parsed.stop.memory;
+    if required > limit {
+        let title =
+            format!("{} nodes exceed the memory limit of {}", parsed.nodes, format_size(limit));
+        let label = format!("`stop.memory` must be at least {}", format_size_rounded(required));
+        f.report_with_cluster_size(Diagnostic::error(Code::S105, stop, title).label(label));
+    }
+}
+
+fn parse_name(f: &mut Fields<'_>, variant: Option<&str>) -> String {
+    let variant = variant.map(|name| format!("/{name}")).unwrap_or_default();
+    let name = Leaf::new("string", "unnamed".to_owned(), to_quoted_ron, move |at, raw| {
+        let name = at.read_string(raw)?;
+        if is_valid_scenario_name(&name) {
+            return Some(name + &variant);
+        }
+        let title = format!("invalid scenario name `{}`", sanitize_input(&name));
+        let diagnostic = Diagnostic::error(Code::S105, raw.span, title);
+        let label = reserved_name_label(&name).unwrap_or("not a valid directory name");
+        at.parent.cx.report(diagnostic.label(label).note(at.doc));
+        None
+    });
+    let doc = "Scenario name, also used as a directory name. May contain letters, digits, `-`, `_` and `.`.";
+    f.field("name", name, doc)
+}
+
+/// Returns whether `name` is a valid `name` or `name/variant`. No component may be empty, be hidden or escape the
+/// parent directory.
+pub(super) fn is_valid_scenario_name(name: &str) -> bool {
+    name.len() <= 100
+        && name.split('/').count() <= 2
+        && name.split('/').all(is_valid_directory_name)
+}
+
+/// Returns an error label if `name` is well formed but Windows does not allow it as a directory.
+pub(super) fn reserved_name_label(name: &str) -> Option<&'static str> {
+    let is_reserved =
+        |component| has_valid_characters(component) && !is_portable_file_name(component);
+    name.split('/')
+        .any(is_reserved)
+        .then_some("Windows does not allow this directory name; choose another")
+}
+
+pub(super) fn is_valid_directory_name(component: &str) -> bool {
+    has_valid_characters(component) && is_portable_file_name(component)
+}
+
+fn has_valid_characters(component: &str) -> bool {
+    component.starts_with(|c: char| c.is_ascii_alphanumeric())
+        && component.chars().all(|c| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.'))
+}
+
+fn parse_node_count(f: &mut Fields<'_>) -> u32 {
+    let span = f.span_of("nodes");
+    let kind = format!("integer, 1 to {NODES_MAX}");
+    let nodes = Leaf::new(kind, 1, to_unquoted_ron, move |at, raw| {
+        let number = u32::try_from(at.read_integer(raw, &(1..=NODES_MAX))?).ok()?;
+        let expression = match raw.parse_shallow() {
+            ShallowValue::Text(text) => text,
+            _ => String::new(),
+        };
+        *at.parent.cx.cluster_size.borrow_mut() =
+            Some(ClusterSize { nodes: number, span, expression });
+        Some(number)
+    });
+    let doc = "Number of nodes. Node IDs start at 0. With `topology: File(..)`, defaults to the size of the graph.";
+    f.field("nodes", nodes, doc)
+}
+
+/// The vocabulary for `protocol`. The names come from the registry.
+static PROTOCOLS: Vocabulary = Vocabulary { list_command: "list protocols", ..NOTHING };
+
+fn parse_protocol(f: &mut Fields<'_>, registry: &[RegistryEntry]) -> Option<ConfiguredProtocol> {
+    let names = registry.iter().map(|entry| entry.info.name).collect();
+    let protocol = Constructor::new(names, Some(&PROTOCOLS), |f| {
+        let mut entries = registry.iter();
+        let entry = entries.find(|entry| entry.info.name == f.name())?;
+        let mut protocol = entry.read(f)?;
+        if f.is_describing() {
+            parse_operation(f, &mut protocol);
+        }
+        Some(protocol)
+    });
+    let doc = "Protocol that the nodes run, with its parameters";
+    f.field("protocol", protocol.none_if_invalid(), doc).flatten()
+}
+
+fn parse_assertions(
+    f: &mut Fields<'_>,
+    extra: &[RawRon<'_>],
+    vocabulary: Option<&AssertionVocabulary<'_>>,
+) -> Vec<Assertion> {
+    let mut texts = f.raw_strings("expect", "Assertions to check");
+    texts.extend(extra.iter().map(|raw| (*raw, raw.text.to_owned())));
+    f.record(
+        "expect",
+        RonValue::List(texts.iter().map(|(_, text)| RonValue::text(text)).collect()),
+    );
+    let parsed =
+        |(raw, text): (RawRon<'_>, String)| expect::parse_assertion(f.cx, raw, &text, vocabulary?);
+    texts.into_iter().filter_map(parsed).collect()
+}
+
+/// Warns about each expected violation that no enabled assertion checks.
+fn warn_unchecked_violations(
+    f: &mut Fields<'_>,
+    violations: &[(SourceSpan, String)],
+    expect: &[Assertion],
+) {
+    // Skip the warning if there are earlier diagnostics, because an assertion that failed to parse may have named the
+    // property.
+    if f.cx.diagnostic_count() > 0 {
+        return;
+    }
+    for (span, name) in violations {
+        let checks_property = |assertion: &Assertion| match &assertion.kind {
+            AssertionKind::Always { property } | AssertionKind::Eventually { property, .. } => {
+                property == name
+            }
+            _ => false,
+        };
+        if !expect.iter().filter(|assertion| assertion.is_enabled()).any(checks_property) {
+            let title = format!(
+                "`{}` is expected to be violated, but no assertion checks it",
+                sanitize_input(name)
+            );
+            let diagnostic = Diagnostic::warning(Code::W202, *span, title).label("not in `expect`");
+            f.report(diagnostic);
+        }
+    }
+}
+
+fn parse_stop_conditions(f: &mut Fields<'_>) -> StopConditions {
+    let at = time().or(SimDuration::from_secs(60));
+    let when = STOP_CONDITIONS.choice().or(StopWhen::Quiescent);
+    let doc = "Condition for stopping early. A run is quiescent when no messages, timers or scheduled events are pending.";
+    let events = integer(1..=u64::MAX).or(10_000_000);
+    StopConditions {
+        at: f.field("at", at, "Maximum simulated time"),
+        when: f.field("when", when, doc),
+        events: f.field("events", events, "Maximum number of events"),
+        memory: f.field("memory", size().or(4 << 30), "Maximum memory use"),
+    }
+}
+
+options! {
+    STOP_CONDITIONS: StopWhen = {
+        noun: "condition",
+        example_template: "stop: (when: ..)",
+    }
+    /// Stop as soon as no events are pending
+    "Quiescent" => StopWhen::Quiescent,
+    /// Stop only when one of the other limits is reached
+    "Never" => StopWhen::Never,
+}
+
+options! {
+    TRACE_LEVELS: TraceLevel = {
+        example_template: "trace: ..",
+    }
+    /// Record nothing
+    "Off" => TraceLevel::Off,
+    /// Record only counts
+    "Summary" => TraceLevel::Summary,
+    /// Record requests, messages, deliveries, faults and marks
+    "Messages" => TraceLevel::Messages,
+    /// Also record timers and storage, with no event limit in simulated runs (2 million with `--check-determinism`)
+    "Full" => TraceLevel::Full,
+}

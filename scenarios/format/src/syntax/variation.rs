@@ -1,0 +1,14 @@
+//! The values that `check --vary-settings` samples for protocol settings and workload operations.
+
+pub use kernel::settings::Variation;
+
+/// A setting that `--vary-settings` may change: it declares a [`Variation`], and the scenario does not set it.
+#[derive(Clone, Debug)]
+pub struct FreeSetting {
+    /// Path of the enclosing struct, such as `scenario.protocol.QuorumLog.raft`.
+    pub parent: String,
+    /// The keyword of the setting.
+    pub name: &'static str,
+    /// The values that a search may sample.
+    pub variation: Variation,
+}

@@ -1,0 +1,324 @@
+//! The changes of node states in single steps.
+//!
+//! `Debug` is the only view that every state type offers, so states are compared through the structure of their `{:#?}` output.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::iter::Peekable;
+
+use engine::sim::AnyEngine;
+use format::Scenario;
+use kernel::id::NodeId;
+use kernel::summary::summarize_into;
+use registry::engine_builder::RecordedObservation;
+
+use crate::execute::{Inspector, Probes, Variation, execute};
+
+/// The size of the states after which only the required ones are formatted, in bytes.
+const STATE_BYTES_MAX: usize = 32 << 20;
+/// The number of upcoming steps whose states the engine captures.
+const BATCH_STEPS: usize = 256;
+/// Maximum length of a value in a change, in characters.
+const VALUE_CHARS_MAX: usize = 100;
+/// Maximum nesting of a state. Deeper parts count as one value.
+const DEPTH_MAX: usize = 64;
+
+/// The name of a changed field, and a description of the change.
+pub(super) type Change = (String, String);
+
+/// The changes of node states in one run.
+#[derive(Default)]
+pub(super) struct StateChanges {
+    /// The inputs whose steps are still to be read, each with whether it is read regardless of the size of the states.
+    inputs: BTreeMap<u64, bool>,
+    /// The states at the start of the run.
+    initial: BTreeMap<NodeId, Vec<String>>,
+    bytes: usize,
+    /// The event after which the final states are read.
+    end: u64,
+    /// The changes in the step of each input that was read.
+    pub(super) by_input: BTreeMap<u64, Vec<Change>>,
+    /// The changes of the selected nodes over the whole run.
+    pub(super) by_node: BTreeMap<NodeId, Vec<Change>>,
+}
+
+impl StateChanges {
+    /// Repeats a run up to the event `end`, and reads the changes in the steps of `inputs` and those of `nodes` since the start.
+    pub(super) fn read(
+        scenario: &Scenario,
+        variation: &Variation,
+        inputs: BTreeMap<u64, bool>,
+        nodes: &[NodeId],
+        end: u64,
+    ) -> StateChanges {
+        let last = inputs.keys().copied().chain(nodes.first().map(|_| end)).max();
+        let mut changes = StateChanges {
+            inputs,
+            end,
+            initial: nodes.iter().map(|it| (*it, Vec::new())).collect(),
+            ..StateChanges::default()
+        };
+        if let Some(last) = last {
+            let variation =
+                Variation { max_events: Some(last.saturating_add(1)), ..variation.unchecked() };
+            execute(
+                scenario,
+                &variation,
+                Probes { inspector: Some(&mut changes), ..Probes::default() },
+            );
+        }
+        changes
+    }
+}
+
+impl Inspector for StateChanges {
+    fn inspect(&mut self, engine: &mut AnyEngine<'_>, _: Vec<RecordedObservation>) -> u64 {
+        for (input, states) in engine.take_captured_states() {
+            self.bytes += states.iter().flatten().map(String::len).sum::<usize>();
+            if let [old, .., new] = &states[..] {
+                self.by_input.insert(input, compare(old, new));
+            }
+        }
+        let now = engine.position().event;
+        for (node, initial) in &mut self.initial {
+            if initial.is_empty() {
+                *initial = engine.format_layers(*node);
+            } else if now >= self.end {
+                self.by_node.insert(*node, compare(initial, &engine.format_layers(*node)));
+            }
+        }
+        self.inputs.retain(|input, is_required| {
+            *input > now && (*is_required || self.bytes <= STATE_BYTES_MAX)
+        });
+        // One call can execute several steps, such as those that a pause has queued.
+        let batch = BTreeSet::from_iter(self.inputs.keys().copied().take(BATCH_STEPS));
+        let next =
+            batch.first().copied().unwrap_or(if now < self.end { self.end } else { u64::MAX });
+        engine.capture_states(batch);
+        next
+    }
+}
+
+fn compare(old: &[String], new: &[String]) -> Vec<Change> {
+    let mut changes = Vec::new();
+    for (old, new) in old.iter().zip(new).filter(|(old, new)| old != new) {
+        Value::parse(old).diff(&Value::parse(new), "", &mut changes);
+    }
+    changes
+}
+
+/// A scalar, or a struct, variant, list, set or map.
+#[derive(PartialEq)]
+struct Value {
+    /// The scalar, or the name of the type or variant.
+    name: String,
+    /// The opening bracket, unless the value is a scalar.
+    bracket: Option<char>,
+    /// The items, each with its field name or map key.
+    items: Vec<(Option<String>, Value)>,
+}
+
+impl Value {
+    fn parse(text: &str) -> Value {
+        let mut lines = text.lines().map(|it| it.trim().trim_end_matches(',')).peekable();
+        let mut items = Value::parse_items(&mut lines, 0);
+        match &items[..] {
+            [(None, _)] => items.remove(0).1,
+            _ => Value { name: String::new(), bracket: Some('['), items },
+        }
+    }
+
+    /// Parses items up to the line that closes the enclosing value.
+    fn parse_items<'t>(
+        lines: &mut Peekable<impl Iterator<Item = &'t str>>,
+        depth: usize,
+    ) -> Vec<(Option<String>, Value)> {
+        let mut items = Vec::new();
+        while let Some(line) = lines.next_if(|it| depth == 0 || !it.starts_with(['}', ')', ']'])) {
+            let (key, text) = split_key(line);
+            let (value, rest) = Value::parse_value(text, lines, depth);
+            items.push(match rest.strip_prefix(": ") {
+                // The value was the key of a map.
+                Some(text) => (Some(value.show(false)), Value::parse_value(text, lines, depth).0),
+                None => (key.map(str::to_owned), value),
+            });
+        }
+        items
+    }
+
+    /// Parses the value that starts with `text`. Also returns the text after its closing bracket.
+    fn parse_value<'t>(
+        text: &str,
+        lines: &mut Peekable<impl Iterator<Item = &'t str>>,
+        depth: usize,
+    ) -> (Value, &'t str) {
+        let is_empty = matches!(text, "[]" | "{}");
+        let bracket = text
+            .chars()
+            .nth_back(usize::from(is_empty))
+            .filter(|it| "{([".contains(*it) && depth < DEPTH_MAX);
+        let mut value = Value { name: text.to_owned(), bracket, items: Vec::new() };
+        if bracket.is_some() {
+            value.name = text[..text.len() - 1 - usize::from(is_empty)].trim().to_owned();
+        }
+        if bracket.is_none() || is_empty {
+            return (value, "");
+        }
+        value.items = Value::parse_items(lines, depth + 1);
+        (value, lines.next().map_or("", |it| &it[1..]))
+    }
+
+    /// Formats the value on one line. Structs lose their names unless `is_named` is set, and all lose their empty fields.
+    fn show(&self, is_named: bool) -> String {
+        let Some(open) = self.bracket else { return self.name.clone() };
+        let is_struct = open == '{' && !self.name.is_empty();
+        let items = self.items.iter().filter_map(|(key, value)| {
+            let text = value.show(false);
+            let is_empty = is_struct && matches!(text.as_str(), "[]" | "{}" | "None")
+                || text.starts_with("PhantomData");
+            (!is_empty).then(|| key.as_ref().map_or(text.clone(), |key| format!("{key}: {text}")))
+        });
+        let items = Vec::from_iter(items).join(", ");
+        match open {
+            '(' if self.name == "Some" => items,
+            '(' => format!("{}({items})", self.name),
+            '[' => format!("{}[{items}]", self.name),
+            _ => format!("{}{{{items}}}", if is_named { &self.name } else { "" }),
+        }
+    }
+
+    /// Adds the smallest parts that differ. `path` names this value.
+    fn diff(&self, new: &Value, path: &str, changes: &mut Vec<Change>) {
+        let mut add = |change: String| {
+            changes.push((if path.is_empty() { "state" } else { path }.to_owned(), change))
+        };
+        let pairs = self.items.iter().zip(&new.items);
+        let has_same_keys =
+            self.items.len() == new.items.len() && pairs.clone().all(|(a, b)| a.0 == b.0);
+        let is_sequence = self.bracket == Some('[') || self.items.iter().all(|it| it.0.is_some());
+        if self == new {
+        } else if self.bracket.is_none()
+            || (&self.name, self.bracket) != (&new.name, new.bracket)
+            || self.bracket == Some('(') && self.items.len() > 1
+        {
+            add(format!("{} → {}", cut(&self.show(true)), cut(&new.show(true))));
+        } else if has_same_keys && (is_sequence || self.bracket == Some('(')) {
+            for (index, ((key, old), (_, new))) in pairs.enumerate() {
+                let path = match key {
+                    Some(key) if self.name.is_empty() => format!("{path}[{key}]"),
+                    Some(field) if path.is_empty() => field.clone(),
+                    Some(field) => format!("{path}.{field}"),
+                    None if self.bracket == Some('(') => path.to_owned(),
+                    None => format!("{path}[{index}]"),
+                };
+                old.diff(new, &path, changes);
+            }
+        } else {
+            let show = |(key, value): &(Option<String>, Value)| {
+                key.as_ref().map_or(String::new(), |it| format!("{it}: ")) + &value.show(false)
+            };
+            let mut counts: BTreeMap<String, i64> = BTreeMap::new();
+            let items = [(self, -1), (new, 1)]
+                .map(|(value, sign)| (Vec::from_iter(value.items.iter().map(show)), sign));
+            items.iter().for_each(|(texts, sign)| {
+                texts.iter().for_each(|it| *counts.entry(it.clone()).or_default() += sign)
+            });
+            let [removed, added] = items.map(|(texts, sign)| {
+                let is_changed = |text: &String| {
+                    counts
+                        .get_mut(text)
+                        .filter(|it| it.signum() == sign)
+                        .map(|it| *it -= sign)
+                        .is_some()
+                };
+                let changed = Vec::from_iter(texts.into_iter().filter(is_changed)).join(", ");
+                (!changed.is_empty()).then(|| {
+                    format!("{} {}", if sign < 0 { "drops" } else { "adds" }, cut(&changed))
+                })
+            });
+            let change = Vec::from_iter(removed.into_iter().chain(added)).join(" and ");
+            add(if change.is_empty() { "is reordered".to_owned() } else { change });
+        }
+    }
+}
+
+/// Splits a line at the first colon that is outside a string.
+fn split_key(line: &str) -> (Option<&str>, &str) {
+    let (mut is_quoted, mut is_escaped) = (false, false);
+    for (index, c) in line.char_indices() {
+        if !is_quoted && line[index..].starts_with(": ") {
+            return (Some(&line[..index]), &line[index + 2..]);
+        }
+        is_quoted ^= c == '"' && !is_escaped;
+        is_escaped = c == '\\' && !is_escaped;
+    }
+    (None, line)
+}
+
+fn cut(value: &str) -> String {
+    let mut text = String::new();
+    summarize_into(&mut text, value, VALUE_CHARS_MAX);
+    text
+}
+
+#[cfg(test)]
+mod tests {
+
+    use proptest::prelude::*;
+
+    use super::*;
+
+    #[derive(Clone, Debug, Default, PartialEq)]
+    struct State {
+        term: u8,
+        vote: Option<(u8, String)>,
+        log: Vec<String>,
+        peers: BTreeMap<(u8, u8), BTreeSet<u8>>,
+    }
+
+    fn describe(old: &State, new: &State) -> Vec<Change> {
+        compare(&[format!("{old:#?}")], &[format!("{new:#?}")])
+    }
+
+    #[test]
+    fn describes_the_smallest_changed_parts() {
+        let old = State {
+            log: vec!["a".to_owned()],
+            peers: [((1, 2), [3].into())].into(),
+            ..State::default()
+        };
+        let new = State {
+            term: 1,
+            vote: Some((2, "x: {".to_owned())),
+            log: Vec::new(),
+            peers: [((1, 2), [3, 4].into())].into(),
+        };
+        let changes = Vec::from_iter(
+            describe(&old, &new).into_iter().map(|(field, change)| format!("{field} {change}")),
+        );
+        assert_eq!(
+            changes,
+            ["term 0 → 1", "vote None → (2, \"x: {\")", "log drops \"a\"", "peers[(1, 2)] adds 4"]
+        );
+    }
+
+    fn states() -> impl Strategy<Value = State> {
+        let text = || "[a\"\\\\:{\\]) ,\n]{0,3}";
+        let peers = prop::collection::btree_map(
+            (0..2_u8, 0..2_u8),
+            prop::collection::btree_set(0..2_u8, 0..2),
+            0..2,
+        );
+        (0..2_u8, prop::option::of((0..2_u8, text())), prop::collection::vec(text(), 0..3), peers)
+            .prop_map(|(term, vote, log, peers)| State { term, vote, log, peers })
+    }
+
+    proptest! {
+        #[test]
+        fn exactly_the_changed_fields_are_reported(old in states(), new in states()) {
+            let changes = describe(&old, &new);
+            for (field, is_changed) in [("term", old.term != new.term), ("vote", old.vote != new.vote), ("log", old.log != new.log), ("peers", old.peers != new.peers)] {
+                prop_assert_eq!(changes.iter().any(|it| it.0.starts_with(field)), is_changed, "{:?}", changes);
+            }
+        }
+    }
+}

@@ -1,0 +1,51 @@
+//! The third stage of a run: simulates variations of the scenario to find the causes of a result.
+
+mod causes;
+mod explain;
+mod trials;
+
+use engine::trace::{Trace, TraceEvent, text};
+use format::Scenario;
+
+use super::execute::cluster::RecordingOptions;
+use super::execute::{Probes, Variation, execute};
+use super::judge::{Run, RunDivergence};
+use crate::policy::Policy;
+
+pub(super) use explain::explain;
+pub use trials::Trials;
+pub(super) use trials::trial;
+
+/// Explains each violation and the panic of a run. This may show that the scenario is nondeterministic.
+pub fn diagnose(scenario: &Scenario, run: &mut Run) {
+    if run.divergence.is_none() && run.hosting_error().is_none() {
+        explain(scenario, run, Policy::of(scenario).can_repeat);
+    }
+}
+
+/// Repeats a run that was recorded with the options `recording`, and returns the first divergence, if any.
+pub(super) fn find_divergence(
+    scenario: &Scenario,
+    recording: Option<RecordingOptions>,
+    first: &Run,
+) -> Option<RunDivergence> {
+    let probes = recording.map(Probes::recording).unwrap_or_default();
+    let second = execute(scenario, &Variation::default().unchecked(), probes).outcome;
+    if (second.fingerprint, second.events) == (first.fingerprint, first.metrics.events) {
+        return None;
+    }
+    let fingerprints = [first.fingerprint, second.fingerprint];
+    let (Some(a), Some(b)) = (&first.trace, &second.trace) else {
+        return Some(RunDivergence { lines: [None, None], fingerprints });
+    };
+    let line = |trace: &Trace, event: Option<&TraceEvent>| {
+        event.map(|event| text::line(trace, event).to_string())
+    };
+    let is_same_event =
+        |(x, y): &(&TraceEvent, &TraceEvent)| x == y && line(a, Some(x)) == line(b, Some(y));
+    let index = a.events.iter().zip(&b.events).take_while(is_same_event).count();
+    Some(RunDivergence {
+        lines: [line(a, a.events.get(index)), line(b, b.events.get(index))],
+        fingerprints,
+    })
+}

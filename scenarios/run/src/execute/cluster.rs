@@ -1,0 +1,204 @@
+//! Builds the cluster configuration that a scenario passes to its protocol.
+
+use std::collections::BTreeSet;
+use std::rc::Rc;
+
+use engine::sim::AnyEngine;
+use engine::trace::{Recorder, TraceSink};
+use format::{
+    AssertionKind, LinkLayerSpec, Probability, RetransmitSettings, Routing, Scenario,
+    confidentiality,
+};
+use kernel::id::NodeId;
+use kernel::property::{Metric, MetricKind};
+use kernel::time::SimDuration;
+use links::{
+    CongestionControl, DEFAULT_MAX_BACKLOG, Keyring, LinkConfig, RetransmissionConfig,
+    RetransmitUntil, Rto, StubbornConfig, Ttl,
+};
+use registry::engine_builder::{
+    Experiment, Keys, Links, MonitorConfig, NodeScope, RequestedProperty,
+};
+use registry::metrics::MEMORY;
+
+use crate::plan::{self, LatencyMode, PlannedFaults};
+
+/// Returns the cryptographic keys of a simulation, derived from the seed.
+#[must_use]
+pub fn keys_from_seed(seed: u64) -> Keys {
+    Rc::new(Keyring::all_from_seed(seed))
+}
+
+/// The level of detail and the maximum length of a trace.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct RecordingOptions {
+    pub(crate) details: bool,
+    pub(crate) is_typed: bool,
+    pub(crate) limit: usize,
+}
+
+/// Recording options, and the sink that receives the trace if it is not kept in memory.
+pub(crate) type RecordingTarget<'s> = (RecordingOptions, Option<&'s mut dyn TraceSink>);
+
+/// Builds the protocol-independent part of a cluster from a scenario.
+pub(super) fn build_cluster(scenario: &Scenario, latency: LatencyMode) -> Experiment {
+    let PlannedFaults { list, behaviors } = plan::plan_faults(scenario);
+    Experiment {
+        setup: plan::setup(scenario, list, latency),
+        behaviors,
+        links: links(scenario),
+        may_duplicate: may_duplicate(scenario),
+        doubled_capacity: None,
+        keys: keys_from_seed(scenario.seed),
+        jobs: plan::workload(scenario),
+        monitor_config: checks_and_metrics(scenario),
+        instance: None,
+        history: None,
+        recorded_end: Rc::default(),
+        terminal: None,
+    }
+}
+
+/// Returns whether a message from a correct node can reach the protocol more than once.
+pub fn may_duplicate(scenario: &Scenario) -> bool {
+    let network = &scenario.network;
+    let overrides = network.overrides.iter().filter_map(|it| it.changes.duplicate);
+    let mut seen_messages = BTreeSet::new();
+    let mut deliveries = network.delivery_script.iter().flatten();
+    let network_duplicates = overrides.chain([network.duplicate]).any(|p| p != Probability::NEVER)
+        || deliveries.any(|delivery| !seen_messages.insert(&delivery.message));
+    let Some(layer) = scenario.links.layer() else {
+        return network_duplicates;
+    };
+    match layer {
+        LinkLayerSpec::FairLoss | LinkLayerSpec::Batching(_) => network_duplicates,
+        // A connection does not survive a restart, and its messages are never sent on another one.
+        LinkLayerSpec::Tcp(_) => false,
+        // These links retransmit. A receiver that restarts delivers messages again, because it has lost its state or
+        // replays its log.
+        LinkLayerSpec::Stubborn { .. }
+        | LinkLayerSpec::Reliable(_)
+        | LinkLayerSpec::Logged(_)
+        | LinkLayerSpec::Fifo(_)
+        | LinkLayerSpec::Authenticated(_) => true,
+    }
+}
+
+/// Enables trace recording on the engine.
+pub(crate) fn enable_recording<'s>(
+    engine: &mut AnyEngine<'s>,
+    scenario: &Scenario,
+    (RecordingOptions { details, is_typed, limit }, sink): RecordingTarget<'s>,
+) {
+    let recorder = Recorder::new(details, limit).typed(is_typed);
+    engine.record(match sink {
+        Some(sink) => recorder.with_sink(sink),
+        None => recorder.with_faults(plan::fault_names(scenario)),
+    });
+}
+
+/// Returns the properties to check and the metrics to measure in a run.
+pub(crate) fn checks_and_metrics(scenario: &Scenario) -> MonitorConfig {
+    let properties = property_assertions(scenario).map(|(index, name, within)| RequestedProperty {
+        name: name.to_owned(),
+        within,
+        outputs: match &scenario.expect[index].kind {
+            AssertionKind::Outputs(expected) => Some(expected.clone()),
+            _ => None,
+        },
+        scope: match (
+            &scenario.expect[index].scope,
+            scenario.protocol.instrumentation.property_scopes.iter().find(|it| it.0 == name),
+        ) {
+            (NodeScope::All, Some(&(_, count))) => {
+                NodeScope::Only((0..count).map(NodeId).collect())
+            }
+            (scope, _) => scope.clone(),
+        },
+    });
+    let mut requested: Vec<Metric> = scenario.port_metrics();
+    let mut assertions = scenario.expect.iter();
+    let checks_recovery =
+        assertions.any(|assertion| matches!(assertion.kind, AssertionKind::Recovery { .. }));
+    let mut names = Vec::new();
+    for metric in &requested {
+        if scenario.uses_metric(metric.name) {
+            names.push(metric.name);
+            names.extend(metric.breakdown);
+        }
+        if let Some(completions) = metric.completions.filter(|_| checks_recovery) {
+            names.extend([metric.name, completions]);
+        }
+    }
+    requested.retain(|metric| names.contains(&metric.name));
+    MonitorConfig {
+        gauges: requested.iter().any(|metric| metric.kind == MetricKind::Gauge),
+        memory: scenario.uses_metric(MEMORY.name),
+        properties: properties.collect(),
+        metrics: requested.iter().map(|metric| metric.name).collect(),
+        overlay: scenario.protocol_overlay(),
+        period: scenario.protocol.instrumentation.round_duration,
+    }
+}
+
+/// Returns the assertions that need a property checker during the run, as (index, property name, deadline).
+pub fn property_assertions(
+    scenario: &Scenario,
+) -> impl Iterator<Item = (usize, &str, SimDuration)> {
+    let properties = scenario.protocol.entry.properties.clone();
+    let is_property = move |name: &str| properties.iter().any(|info| info.name == name);
+    let requested =
+        scenario.expect.iter().enumerate().filter(|(_, assertion)| assertion.is_enabled());
+    requested.filter_map(move |(index, assertion)| match &assertion.kind {
+        AssertionKind::Always { property } if confidentiality::is_named(scenario, property) => None,
+        AssertionKind::Always { property } => Some((index, property.as_str(), SimDuration::ZERO)),
+        AssertionKind::Eventually { property, within } => Some((index, property.as_str(), *within)),
+        AssertionKind::Outputs(expected) => {
+            Some((index, assertion.kind.subject(), expected.within.unwrap_or(SimDuration::MAX)))
+        }
+        // A `sometimes` goal is either a mark or a property that must be exercised.
+        AssertionKind::Sometimes { goal } if is_property(goal) => {
+            Some((index, goal.as_str(), SimDuration::MAX))
+        }
+        AssertionKind::Sometimes { .. }
+        | AssertionKind::Metric { .. }
+        | AssertionKind::Recovery { .. } => None,
+    })
+}
+
+/// Returns the link and routing layers between the protocol and the network.
+fn links(scenario: &Scenario) -> Links {
+    let layer = scenario.links.layer();
+    let link = layer.map_or(LinkConfig::PassThrough, link_config);
+    let flooding = match scenario.routing {
+        Routing::Direct | Routing::ShortestPath => None,
+        Routing::Flooding { ttl } => Some(ttl.map_or(Ttl::Unlimited, Ttl::Hops)),
+    };
+    Links { link, flooding }
+}
+
+fn link_config(layer: LinkLayerSpec) -> LinkConfig {
+    let retransmission = |retries: RetransmitSettings| RetransmissionConfig {
+        rto: retries.rto.map_or(Rto::Estimated, Rto::Fixed),
+        max_attempts: retries.attempts,
+        max_backlog: DEFAULT_MAX_BACKLOG,
+        congestion_control: match retries.congestion {
+            true => CongestionControl::Aimd,
+            false => CongestionControl::Disabled,
+        },
+    };
+    match layer {
+        LinkLayerSpec::FairLoss => LinkConfig::PassThrough,
+        LinkLayerSpec::Batching(batching) => LinkConfig::Batching(batching),
+        LinkLayerSpec::Stubborn { every: interval, acks } => LinkConfig::Stubborn(StubbornConfig {
+            interval,
+            until: if acks { RetransmitUntil::Acked } else { RetransmitUntil::Forever },
+            max_messages: DEFAULT_MAX_BACKLOG,
+        }),
+        LinkLayerSpec::Reliable(retries) => LinkConfig::Reliable(retransmission(retries)),
+        LinkLayerSpec::Logged(retries) => LinkConfig::Logged(retransmission(retries)),
+        LinkLayerSpec::Fifo(retries) => LinkConfig::Fifo(retransmission(retries)),
+        LinkLayerSpec::Authenticated(retries) => LinkConfig::Authenticated(retransmission(retries)),
+        LinkLayerSpec::Tcp(settings) => LinkConfig::Tcp(settings),
+    }
+}

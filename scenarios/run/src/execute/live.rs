@@ -1,0 +1,243 @@
+//! A paused execution to which a caller adds requests and faults. It has no checkers.
+
+use std::collections::VecDeque;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::Arc;
+
+use engine::sim::{Action, AnyEngine, Fault};
+use format::{Scenario, WorkloadEntry};
+use kernel::id::NodeId;
+use kernel::protocol::StateSummary;
+use kernel::protocol_spec::Terminal;
+use kernel::time::{Moment, SimDuration, SimTime};
+use registry::engine_builder::{RecordedObservation, ScheduledJob, SharedHistory};
+
+use super::panic::simulating;
+use super::{ProtocolPanic, Variation, build_engine, catch_panic, isolated};
+use crate::plan::{self, Payloads};
+
+/// The reason why a paused run cannot continue.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum Interruption {
+    /// The run has reached `stop.at`, which is the given time.
+    #[error("the run ends at {0}; increase `stop.at`")]
+    Time(SimDuration),
+    /// The run has reached its limit of events or of memory.
+    #[error("the run has reached `stop.events` or `stop.memory`")]
+    Resources,
+    /// The protocol has panicked.
+    #[error("the protocol has panicked")]
+    Panicked,
+}
+
+/// A simulation in progress, which a script advances and changes.
+pub struct LiveRun {
+    engine: Box<AnyEngine<'static>>,
+    history: SharedHistory,
+    /// The time up to which all events have been processed.
+    now: SimTime,
+    limit: SimTime,
+    has_panicked: bool,
+    payloads: Payloads,
+    /// The scenario's own jobs that are missing from `payloads`, in the order of their starts.
+    later_jobs: VecDeque<(WorkloadEntry, ScheduledJob)>,
+}
+
+impl LiveRun {
+    /// Passes a run whose nodes have booted to `driver`.
+    pub fn drive<T: Send>(
+        scenario: &Scenario,
+        terminal: Option<Arc<dyn Terminal>>,
+        driver: impl FnOnce(LiveRun) -> T + Send,
+    ) -> T {
+        isolated(scenario, || {
+            let history = SharedHistory::default();
+            let mut engine =
+                build_engine(scenario, &Variation::default().unchecked(), |experiment| {
+                    (experiment.history, experiment.terminal) = (Some(history.clone()), terminal);
+                    // The driver can still wake an idle system.
+                    experiment.setup.limits.stop_when_quiescent = false;
+                });
+            engine.allow_injection();
+            engine.count_messages_by_node();
+            let mut jobs =
+                Vec::from_iter(scenario.workload.iter().cloned().zip(plan::workload(scenario)));
+            jobs.sort_by_key(|(_, it)| it.job.at);
+            let (now, limit) = (SimTime::ZERO, SimTime::ZERO.after(scenario.stop.at));
+            let mut run = LiveRun {
+                engine,
+                history,
+                now,
+                limit,
+                has_panicked: false,
+                payloads: Payloads::default(),
+                later_jobs: jobs.into(),
+            };
+            // The next call reports the interruption again.
+            let _ = run.run_until(now);
+            driver(run)
+        })
+    }
+
+    /// Calls a test, and catches its panic without printing it.
+    pub fn catch_failure(test: impl FnOnce()) -> Option<ProtocolPanic> {
+        let payload = simulating(|| catch_unwind(AssertUnwindSafe(test))).err()?;
+        Some(ProtocolPanic::from_payload(payload.as_ref(), Moment { at: SimTime::ZERO, event: 0 }))
+    }
+
+    /// Returns the current virtual time.
+    pub const fn now(&self) -> SimTime {
+        self.now
+    }
+
+    /// Returns whether a protocol has panicked, which ends the run.
+    pub const fn has_panicked(&self) -> bool {
+        self.has_panicked
+    }
+
+    /// Returns whether a node is running.
+    pub fn is_up(&self, node: NodeId) -> bool {
+        self.engine.is_up(node)
+    }
+
+    /// Returns the summary of a node's state, if its protocol provides one.
+    pub fn summary(&self, node: NodeId) -> Option<StateSummary> {
+        self.engine.state_summary(node)
+    }
+
+    /// Returns the number of messages that a node has sent.
+    pub fn messages_from(&self, node: NodeId) -> Option<u64> {
+        self.engine.messages_from(node)
+    }
+
+    /// Returns the size of a node's state in bytes, if it can be measured.
+    pub fn state_size(&self, node: NodeId) -> Option<u64> {
+        self.engine.state_size(node)
+    }
+
+    /// Returns the observations since the last call.
+    pub fn take_observations(&mut self) -> Vec<RecordedObservation> {
+        self.history.take()
+    }
+
+    fn guarded<T>(
+        &mut self,
+        work: impl FnOnce(&mut AnyEngine<'static>) -> T,
+    ) -> Result<T, Interruption> {
+        let result =
+            (!self.has_panicked).then(|| catch_panic(&mut self.engine, work).ok()).flatten();
+        self.has_panicked = result.is_none();
+        result.ok_or(Interruption::Panicked)
+    }
+
+    fn out_of_time(&self) -> Interruption {
+        Interruption::Time(self.limit.since(SimTime::ZERO))
+    }
+
+    /// Processes all events up to and including the time `at`.
+    pub fn run_until(&mut self, at: SimTime) -> Result<(), Interruption> {
+        let target = at.min(self.limit);
+        let is_running = self.guarded(|engine| engine.run_until(target))?;
+        let reached = self.engine.position().at;
+        if !is_running && reached < self.limit {
+            self.now = self.now.max(reached);
+            return Err(Interruption::Resources);
+        }
+        self.now = target;
+        if at > self.limit { Err(self.out_of_time()) } else { Ok(()) }
+    }
+
+    /// Returns the time of the next event, unless the system is idle.
+    pub fn next_instant(&mut self) -> Option<SimTime> {
+        self.engine.next_at().filter(|_| !self.engine.is_quiescent())
+    }
+
+    /// Runs up to the first later instant without an event, and returns its time. An action has that instant to itself.
+    pub fn reserve_instant(&mut self) -> Result<SimDuration, Interruption> {
+        let next = self.now.after(SimDuration::from_nanos(1));
+        match self.guarded(|engine| engine.run_to_free_instant(next))? {
+            Some(at) => {
+                self.now = SimTime::from_nanos(at.as_nanos() - 1);
+                Ok(at.since(SimTime::ZERO))
+            }
+            None if self.engine.position().at.max(self.now) >= self.limit => {
+                Err(self.out_of_time())
+            }
+            None => Err(Interruption::Resources),
+        }
+    }
+
+    /// Schedules the only workload entry of `entry`, and returns its encoded request. Fails with the reason if the recording would differ, or if no node gets the request.
+    pub fn add_request(&mut self, entry: &Scenario) -> Result<Vec<u8>, &'static str> {
+        let (scope, written) = (entry.protocol.entry.payload_scope, &entry.workload[0]);
+        let mut new =
+            plan::scheduled_jobs(entry).next().expect("the scenario should have an entry");
+        if new.job.nodes.is_empty() {
+            return Err("this node accepts no requests; choose a client");
+        }
+        while self.later_jobs.front().is_some_and(|(_, it)| it.job.at <= new.job.at) {
+            let earlier = self.later_jobs.pop_front();
+            earlier
+                .iter()
+                .for_each(|(written, it)| _ = self.payloads.claim(scope, written, &it.job));
+        }
+        if !self.later_jobs.is_empty() {
+            let mut trial = self.payloads.clone();
+            trial.claim(scope, written, &new.job);
+            if self
+                .later_jobs
+                .iter()
+                .any(|(written, it)| trial.claim(scope, written, &it.job) != it.payload)
+            {
+                return Err("a later entry of `workload` has the same payload; change one of them");
+            }
+        }
+        new.payload = self.payloads.claim(scope, written, &new.job);
+        let request = entry.protocol.spec.encode_request(&new);
+        for node in &new.job.nodes {
+            self.engine
+                .inject_request(new.job.at, *node, &request)
+                .expect("the parser should have validated the request");
+        }
+        Ok(request)
+    }
+
+    /// Schedules the last fault of `scenario`, which starts at `at`. Returns its indices, of which each target has one. Fails with the
+    /// reason if the fault would have no effect.
+    pub fn add_fault(
+        &mut self,
+        scenario: &Scenario,
+        at: SimDuration,
+    ) -> Result<Vec<u32>, &'static str> {
+        let mut faults = plan::plan_faults(scenario).list;
+        faults.retain(|it| it.number as usize + 1 == scenario.faults.len());
+        let is_void = |fault: &Fault| match fault.action {
+            Action::Crash { node, .. } | Action::Pause { node, .. } | Action::Leave(node) => {
+                !self.is_up(node)
+            }
+            _ => false,
+        };
+        // In the recording, a `Leave` before a node's first `Join` would make the node an initial member.
+        if faults.iter().any(|it| matches!(it.action, Action::Leave(_)) && is_void(it)) {
+            return Err("only a node that is up can leave");
+        }
+        faults.retain(|it| !is_void(it));
+        if faults.is_empty() {
+            return Err(
+                "this fault would have no effect, because its nodes are down or exempt from faults",
+            );
+        }
+        Ok(faults.into_iter().map(|fault| self.engine.inject_fault(at, fault)).collect())
+    }
+
+    /// Ends an injected fault at the time `at`. `indices` identifies its parts in the engine.
+    pub fn end_fault(&mut self, indices: &[u32], at: SimDuration) {
+        indices.iter().for_each(|index| self.engine.end_injected_fault(at, *index));
+    }
+
+    /// Runs to the end of the scenario, and returns the fingerprint.
+    pub fn finish(mut self) -> u64 {
+        let outcome = self.guarded(AnyEngine::run);
+        outcome.unwrap_or_else(|_| self.engine.outcome_after_panic()).fingerprint
+    }
+}

@@ -1,0 +1,508 @@
+//! The first stage of a run: builds an engine and simulates a [`Variation`] of a scenario. No other module builds an engine.
+
+pub(super) mod cluster;
+mod continuation;
+mod live;
+mod panic;
+mod time_series;
+mod variation;
+mod weakening;
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::ops::ControlFlow;
+use std::panic::resume_unwind;
+use std::rc::Rc;
+use std::sync::Arc;
+use std::sync::atomic::AtomicUsize;
+use std::thread;
+
+use engine::sim::{
+    AnyEngine, Bounds, Exploration, ExplorationProgress, ExploreError, InstanceConfig, SimOutcome,
+    StopReason,
+};
+use format::{Scenario, TriggerSpec};
+use kernel::id::NodeId;
+use kernel::interposer::SystemInputs;
+use kernel::property::RunEnd;
+use kernel::protocol_spec::Terminal;
+use kernel::time::SimDuration;
+use links::byzantine::ByzantineBehavior;
+use registry::engine_builder::{Experiment, Keys, RecordedObservation, SharedHistory};
+use registry::metrics::{BACKGROUND_SENDS, Background, MESSAGES_PER_REQUEST};
+
+use super::plan::{self, LatencyMode};
+use crate::metrics::{Metrics, Tables, final_measurements, split_tables};
+use cluster::{
+    RecordingOptions, RecordingTarget, build_cluster, enable_recording, keys_from_seed,
+    may_duplicate,
+};
+use time_series::MetricSampler;
+
+pub use live::Interruption;
+pub use live::LiveRun;
+pub(super) use panic::catch_panic;
+pub use panic::{ProtocolPanic, is_simulating, record_panic_location};
+pub use time_series::TimeSeries;
+pub use variation::{Cause, Causes, MessageKey, Minimality, Occurrence};
+pub use variation::{CheckSelection, FaultSelection, Variation};
+pub(super) use variation::{NetworkVariation, is_rejoin};
+pub use weakening::FaultClass;
+pub use weakening::Weakening;
+
+/// Maximum number of recorded events unless the scenario sets `trace: Full`.
+pub(super) const RECORDED_MAX: usize = 100_000;
+/// Maximum number of events kept in memory with `trace: Full`, or when a run is repeated to explain a failure.
+pub(super) const RECORDED_FULL_MAX: usize = 2_000_000;
+/// The options that record a full trace in memory.
+pub(super) const FULL_RECORDING: RecordingOptions =
+    RecordingOptions { details: true, is_typed: false, limit: RECORDED_FULL_MAX };
+/// Counting communication steps may need a second run. That run is skipped if the first one sent more than this many
+/// messages.
+const STEPS_MESSAGES_MAX: u64 = 1_000_000;
+/// The stack size of a run's own thread, in bytes. It equals that of the main thread on Linux.
+const STACK_BYTES: usize = 8 << 20;
+/// The number of events whose observations are in memory at a time.
+const BATCH_EVENTS: u64 = 10_000;
+
+/// The measurements that an execution takes in addition to those of its assertions. None of them affects its events.
+#[derive(Default)]
+pub(super) struct Probes<'s> {
+    pub(super) trace: Option<RecordingTarget<'s>>,
+    /// Takes metric snapshots at regular intervals.
+    pub(super) time_series: bool,
+    /// Measures how long after the last fault each liveness property was satisfied.
+    pub(super) recovery_times: bool,
+    /// Lists the messages that the selected faults affect. Requires [`FaultSelection::Only`].
+    pub(super) message_faults: bool,
+    pub(super) inspector: Option<&'s mut dyn Inspector>,
+    /// Receives the position of the running checker.
+    pub(super) checker_activity: Option<Arc<AtomicUsize>>,
+    /// Shows the prints of third-party code, and lets it start a debugger. An [`Executor`] ignores it.
+    pub(super) terminal: Option<Arc<dyn Terminal>>,
+}
+
+/// A probe that examines the engine between steps.
+pub(super) trait Inspector: Send {
+    /// Receives the observations since the last call, and returns the number of the event after which the next call is due.
+    fn inspect(
+        &mut self,
+        engine: &mut AnyEngine<'_>,
+        observations: Vec<RecordedObservation>,
+    ) -> u64;
+}
+
+impl Probes<'_> {
+    /// Returns the probes that record a trace in memory.
+    pub(super) fn recording(options: RecordingOptions) -> Self {
+        Probes { trace: Some((options, None)), ..Probes::default() }
+    }
+}
+
+/// The facts of one execution, before any assertion is evaluated.
+pub(super) struct Execution {
+    /// The verdicts in the outcome are in the order of [`cluster::property_assertions`].
+    pub(super) outcome: SimOutcome,
+    pub(super) time_series: TimeSeries,
+    pub(super) panicked: Option<ProtocolPanic>,
+    /// The result of [`Probes::message_faults`].
+    pub(super) message_faults: Vec<Cause>,
+}
+
+impl Execution {
+    /// Wraps the outcome of a real-time run, which has no metric snapshots.
+    pub(super) fn real_time(
+        scenario: &Scenario,
+        outcome: SimOutcome,
+        panicked: Option<ProtocolPanic>,
+        steps: Option<u32>,
+    ) -> Execution {
+        let mut metrics =
+            Metrics::from_outcome(&outcome, scenario.nodes, steps, scenario.port_metrics());
+        // A simulation shows whether there is background traffic, but not how much of it a real run has.
+        metrics.background = metrics.background.or_else(|| {
+            background_traffic(scenario, &Variation::default(), &mut metrics)
+                .filter(|it| it.sends == 0)
+        });
+        let time_series = MetricSampler::default().finish(
+            scenario,
+            metrics,
+            split_tables(final_measurements(&outcome)).1,
+        );
+        Execution { outcome, time_series, panicked, message_faults: Vec::new() }
+    }
+}
+
+/// Simulates a variation of a scenario on a new engine.
+pub(super) fn execute(scenario: &Scenario, variation: &Variation, probes: Probes<'_>) -> Execution {
+    let filter = probes.message_faults.then(|| variation.message_filter(true)).flatten();
+    let simulation = isolated(scenario, || {
+        let history = SharedHistory::default();
+        let mut engine = build_engine(scenario, variation, |experiment| {
+            let has_spans =
+                probes.inspector.is_some() && scenario.protocol.entry.decode_span.is_some();
+            experiment.history = has_spans.then(|| history.clone());
+            experiment.terminal.clone_from(&probes.terminal);
+            if let Some(filter) = &filter {
+                experiment.setup.network.filter = Some(filter.clone());
+            }
+        });
+        simulate(&mut engine, scenario, variation, probes, &history)
+    });
+    let message_faults = filter.map(|it| it.occurrences()).unwrap_or_default();
+    Execution { message_faults, ..simulation.measure(scenario, variation) }
+}
+
+/// Lets `probe` advance and inspect a new engine.
+pub(super) fn drive<T: Send>(
+    scenario: &Scenario,
+    probe: impl FnOnce(&mut AnyEngine<'_>) -> T + Send,
+) -> Result<T, ProtocolPanic> {
+    isolated(scenario, || {
+        catch_panic(&mut build_engine(scenario, &Variation::default(), |_| ()), probe)
+    })
+}
+
+/// Passes the observations of an execution to `probe`. The engine advances only as far as `probe` reads.
+pub(super) fn observe<T: Send>(
+    scenario: &Scenario,
+    variation: &Variation,
+    probe: impl FnOnce(&mut Observations) -> T + Send,
+) -> T {
+    isolated(scenario, || {
+        let (history, run_end) = (SharedHistory::default(), Rc::default());
+        let engine = build_engine(scenario, variation, |experiment| {
+            (experiment.history, experiment.recorded_end) =
+                (Some(history.clone()), Rc::clone(&run_end));
+        });
+        probe(&mut Observations {
+            engine,
+            history,
+            batch: Vec::new().into_iter(),
+            run_end,
+            result: None,
+        })
+    })
+}
+
+/// The input of the property checkers in one execution. It ends early if the protocol panics.
+pub(super) struct Observations {
+    engine: Box<AnyEngine<'static>>,
+    history: SharedHistory,
+    batch: std::vec::IntoIter<RecordedObservation>,
+    run_end: Rc<RefCell<Option<RunEnd>>>,
+    /// The fingerprint, once the execution has ended.
+    result: Option<Result<u64, ProtocolPanic>>,
+}
+
+impl Observations {
+    /// Skips the remaining observations, and returns the fingerprint and the end of the run.
+    pub(super) fn finish(&mut self) -> Result<(u64, RunEnd), ProtocolPanic> {
+        self.for_each(drop);
+        let fingerprint = self.result.clone().expect("the execution should have ended")?;
+        Ok((fingerprint, self.run_end.take().expect("the engine should have recorded its end")))
+    }
+}
+
+impl Iterator for Observations {
+    type Item = RecordedObservation;
+
+    fn next(&mut self) -> Option<RecordedObservation> {
+        while self.batch.len() == 0 && self.result.is_none() {
+            let advance = |engine: &mut AnyEngine<'_>| {
+                let target = engine.position().event + BATCH_EVENTS;
+                (!engine.run_to(target)).then(|| engine.run().fingerprint)
+            };
+            self.result = catch_panic(&mut self.engine, advance).transpose();
+            self.batch = self.history.take().into_iter();
+        }
+        self.batch.next()
+    }
+}
+
+/// Builds an engine that runs one part of a scenario's cluster, including its faults, under a real-time driver.
+///
+/// `history` receives every observation that the property checkers receive, for use with
+/// [`DistributedRun`](super::DistributedRun).
+#[must_use]
+pub fn real_time_engine(
+    scenario: &Scenario,
+    instance: InstanceConfig,
+    history: Option<SharedHistory>,
+) -> Box<AnyEngine<'static>> {
+    // The keys of the link layer need not be secret, because the transport authenticates the sender of every message.
+    let mut engine = build_engine(scenario, &Variation::default(), |experiment| {
+        (experiment.instance, experiment.history) = (Some(instance), history);
+        experiment.setup.limits.horizon = SimDuration::ZERO;
+    });
+    // Record everything, because a real-time run cannot be repeated to explain a failure.
+    enable_recording(&mut engine, scenario, (FULL_RECORDING, None));
+    engine
+}
+
+/// The reason why an exploration has no result.
+pub enum Unexplored {
+    /// The scenario has a feature that the explorer lacks.
+    Unsupported(ExploreError),
+    /// The run ends after this event, before the exploration would start.
+    RunEnded(u64),
+    /// A checker or the host of third-party code has failed with this message.
+    Failed(String),
+}
+
+/// Simulates a scenario up to the event `from`, and explores it from there. The results are in the order of
+/// [`cluster::property_assertions`].
+pub fn explore_engine(
+    scenario: &Scenario,
+    from: u64,
+    bounds: Bounds,
+    progress: &mut dyn FnMut(ExplorationProgress) -> ControlFlow<()>,
+) -> Result<Exploration, Unexplored> {
+    if !scenario.protocol.nodes.has_comparable_states() {
+        return Err(Unexplored::Unsupported(ExploreError::OpaqueState));
+    }
+    if scenario.workload.iter().any(|it| it.schedule.is_closed_loop()) {
+        return Err(Unexplored::Unsupported(ExploreError::ClosedLoop));
+    }
+    let mut engine = build_engine(scenario, &Variation::default(), |experiment| {
+        experiment.setup.limits.horizon = SimDuration::ZERO;
+        let monitors = &mut experiment.monitor_config;
+        monitors.metrics.clear();
+        for property in monitors.properties.iter_mut().filter(|it| it.within > SimDuration::ZERO) {
+            property.within = SimDuration::MAX;
+        }
+    });
+    let has_panicked = from > 0 && catch_panic(&mut engine, |it| it.run_to(from)).is_err();
+    let last_event = engine.position().event;
+    if has_panicked || last_event < from {
+        return Err(Unexplored::RunEnded(last_event));
+    }
+    let result = catch_panic(&mut engine, |it| it.explore(bounds, progress));
+    result.map_err(|panic| Unexplored::Failed(panic.message))?.map_err(Unexplored::Unsupported)
+}
+
+/// Executes one scenario with many seeds, and reuses the engine where that gives the same events.
+#[derive(Default)]
+pub(super) struct Executor {
+    previous: Option<ReusableEngine>,
+}
+
+struct ReusableEngine {
+    engine: Box<AnyEngine<'static>>,
+    roles: Roles,
+    /// The keys for the current seed, which the engine reads when it builds its nodes.
+    keys: Rc<RefCell<Keys>>,
+}
+
+/// The node roles that can depend on the seed or the faults. Resetting an engine does not update them.
+#[derive(PartialEq)]
+struct Roles {
+    byzantine: BTreeMap<NodeId, Vec<ByzantineBehavior>>,
+    /// The nodes that receive the requests of each workload job.
+    job_nodes: Vec<Vec<NodeId>>,
+    expects_duplicates: bool,
+}
+
+impl Executor {
+    /// Like [`execute`]. The variation must only select checks, and must be the same in each call.
+    pub(super) fn execute(
+        &mut self,
+        scenario: &Scenario,
+        variation: &Variation,
+        probes: Probes<'static>,
+    ) -> Execution {
+        // Such a run needs its own thread, and an engine cannot move between threads.
+        if scenario.protocol.hosting.interposer.is_some() {
+            return execute(scenario, variation, probes);
+        }
+        let (faults, _names) = (plan::plan_faults(scenario), scenario.names.enter());
+        let roles = Roles {
+            byzantine: faults.behaviors,
+            job_nodes: plan::scheduled_jobs(scenario).map(|it| it.job.nodes).collect(),
+            expects_duplicates: may_duplicate(scenario),
+        };
+        let mut current = match self.previous.take().filter(|it| it.roles == roles) {
+            Some(mut previous) => {
+                previous.keys.replace(keys_from_seed(scenario.seed));
+                previous.engine.reset(plan::setup(scenario, faults.list, LatencyMode::Configured));
+                previous
+            }
+            None => {
+                let keys = Rc::new(RefCell::new(keys_from_seed(scenario.seed)));
+                let shared = Rc::clone(&keys);
+                let engine = build_engine(scenario, variation, |experiment| {
+                    experiment.keys = Rc::new(move |node| shared.borrow()(node));
+                });
+                ReusableEngine { engine, roles, keys }
+            }
+        };
+        let simulation =
+            simulate(&mut current.engine, scenario, variation, probes, &SharedHistory::default());
+        // A panic leaves the engine in the middle of a step, so it cannot be reused.
+        self.previous = simulation.is_reusable.then_some(current);
+        simulation.measure(scenario, variation)
+    }
+}
+
+/// Builds the engine of a variation. `attach` connects it to its driver, and changes no event.
+fn build_engine<'s>(
+    scenario: &Scenario,
+    variation: &Variation,
+    attach: impl FnOnce(&mut Experiment),
+) -> Box<AnyEngine<'s>> {
+    let mut experiment = build_cluster(scenario, variation.latency_mode());
+    variation.apply(scenario, &mut experiment);
+    experiment.setup.network.filter = variation.message_filter(false).map(|it| it as Arc<_>);
+    attach(&mut experiment);
+    scenario.protocol.spec.build_engine(experiment)
+}
+
+/// Calls `work`, which builds and runs one engine. If the protocol has an interposer, the call happens on a new thread,
+/// so that the run does not inherit thread-local state such as that of `thread_rng`.
+fn isolated<T: Send>(scenario: &Scenario, work: impl FnOnce() -> T + Send) -> T {
+    let work = || {
+        let _names = scenario.names.enter();
+        work()
+    };
+    let Some(interposer) = scenario.protocol.hosting.interposer else {
+        return work();
+    };
+    #[expect(clippy::disallowed_types, reason = "makes the thread's hash maps deterministic")]
+    let work = || {
+        // A thread's first hash map chooses the keys of all others, and it may be created outside a handler.
+        let inputs = SystemInputs { seed: scenario.seed, ..SystemInputs::default() };
+        interposer.call(inputs, &mut || _ = std::hash::RandomState::new());
+        work()
+    };
+    thread::scope(|scope| {
+        let builder = thread::Builder::new().stack_size(STACK_BYTES);
+        let thread = builder.spawn_scoped(scope, work);
+        let result = thread.expect("a thread should be available").join();
+        result.unwrap_or_else(|payload| resume_unwind(payload))
+    })
+}
+
+/// A finished simulation, whose engine may already have been dropped.
+struct Simulation {
+    outcome: SimOutcome,
+    sampler: MetricSampler,
+    tables: Tables,
+    is_reusable: bool,
+    is_out_of_memory: bool,
+    panicked: Option<ProtocolPanic>,
+}
+
+fn simulate<'s>(
+    engine: &mut AnyEngine<'s>,
+    scenario: &Scenario,
+    variation: &Variation,
+    probes: Probes<'s>,
+    history: &SharedHistory,
+) -> Simulation {
+    if let Some(target) = probes.trace {
+        enable_recording(engine, scenario, target);
+    }
+    if let Some(slot) = probes.checker_activity {
+        engine.publish_checker_activity(slot);
+    }
+    if !probes.recovery_times {
+        engine.skip_recovery_times();
+    }
+    let mut sampler = MetricSampler::new(scenario, probes.time_series);
+    let result = catch_panic(engine, |engine| {
+        sampler.start_windows(engine);
+        if let Some(inspector) = probes.inspector {
+            let (mut target, mut is_running) = (0, true);
+            while is_running {
+                is_running = sampler.run_to(engine, target);
+                target = inspector.inspect(engine, history.take());
+            }
+        }
+        sampler.run_to(engine, u64::MAX);
+        engine.run()
+    });
+    let (panicked, mut outcome) = match result {
+        Ok(outcome) => (panic::check_declarations(scenario, &outcome), outcome),
+        Err(panic) => (Some(panic), engine.outcome_after_panic()),
+    };
+    let result = continuation::finish_operations(engine, scenario, variation, &mut outcome);
+    let is_reusable = panicked.is_none() && result.is_ok();
+    Simulation {
+        outcome,
+        sampler,
+        tables: result.unwrap_or_else(|tables| tables),
+        is_reusable,
+        is_out_of_memory: engine.is_out_of_memory(),
+        panicked,
+    }
+}
+
+impl Simulation {
+    fn measure(self, scenario: &Scenario, variation: &Variation) -> Execution {
+        let Simulation { outcome, sampler, tables, panicked, .. } = self;
+        let mut metrics =
+            Metrics::from_outcome(&outcome, scenario.nodes, None, scenario.port_metrics());
+        metrics.is_memory_limited |= self.is_out_of_memory;
+        metrics.steps = communication_steps(scenario, variation, &outcome, &mut metrics);
+        metrics.background =
+            metrics.background.or_else(|| background_traffic(scenario, variation, &mut metrics));
+        let time_series = sampler.finish(scenario, metrics, tables);
+        Execution { outcome, time_series, panicked, message_faults: Vec::new() }
+    }
+}
+
+/// Returns the messages that are sent without its workload, if a selected check needs it.
+///
+/// A second execution finds heartbeats in any protocol, even if they have the same kind as other messages, as in Raft.
+fn background_traffic(
+    scenario: &Scenario,
+    variation: &Variation,
+    metrics: &mut Metrics,
+) -> Option<Background> {
+    let is_needed = |name| scenario.uses_metric(name) && variation.checks.includes(name);
+    if ![MESSAGES_PER_REQUEST, BACKGROUND_SENDS].into_iter().any(is_needed) {
+        return None;
+    }
+    let idle = Variation { omits_workload: true, ..variation.unchecked() };
+    let idle = execute_again(scenario, &idle, metrics)?;
+    // A fault that an event triggers starts at another time without the workload.
+    let has_other_faults = idle.counters.sends > 0
+        && scenario.faults.iter().any(|it| matches!(it.trigger, Some(TriggerSpec::When(_))));
+    (!has_other_faults).then(|| Background::of(&idle.counters))
+}
+
+/// Returns the number of communication steps: the time of the last delivery if every message takes one time unit.
+///
+/// If all latencies are equal, the outcome provides the number. Otherwise it takes a second execution, which happens only if a
+/// selected check needs `steps` or `rounds` and `metrics` lacks the value.
+fn communication_steps(
+    scenario: &Scenario,
+    variation: &Variation,
+    outcome: &SimOutcome,
+    metrics: &mut Metrics,
+) -> Option<u32> {
+    if variation.network == NetworkVariation::UnitLatency || plan::has_uniform_latency(scenario) {
+        return Some(outcome.counters.depth);
+    }
+    let is_missing = |name| {
+        scenario.uses_metric(name) && variation.checks.includes(name) && metrics.get(name).is_none()
+    };
+    let is_affordable = outcome.counters.messages <= STEPS_MESSAGES_MAX
+        && outcome.stop_reason != StopReason::Panicked;
+    if !is_affordable || !["steps", "rounds"].into_iter().any(is_missing) {
+        return None;
+    }
+    let unit = Variation { network: NetworkVariation::UnitLatency, ..variation.unchecked() };
+    Some(execute_again(scenario, &unit, metrics)?.counters.depth)
+}
+
+/// Executes a variation that a metric needs. Returns `None` if a limit or a panic cuts it short.
+fn execute_again(
+    scenario: &Scenario,
+    variation: &Variation,
+    metrics: &mut Metrics,
+) -> Option<SimOutcome> {
+    let outcome = execute(scenario, variation, Probes::default()).outcome;
+    metrics.is_memory_limited |= outcome.stop_reason == StopReason::Memory;
+    (!outcome.stop_reason.is_cut_short()).then_some(outcome)
+}

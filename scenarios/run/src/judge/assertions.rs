@@ -1,0 +1,330 @@
+//! Evaluates the assertions of a scenario and derives the verdict of the run.
+
+use engine::sim::{FaultRepair, SimOutcome, StopReason};
+use format::{
+    Assertion, AssertionKind, BehaviorSpec, FaultKind, FaultSpec, MetricExpr, Scenario, Timing,
+    confidentiality,
+};
+use kernel::property;
+use kernel::time::{SimDuration, format_instant};
+use registry::metrics::MetricValue;
+
+use super::bound::{Bound, compare, format_duration, nanos};
+use super::result::{AssertionResult, AssertionStatus, Truncation, Verdict, empty_result};
+use crate::execute::TimeSeries;
+use crate::execute::cluster::property_assertions;
+use crate::plan::FaultWording;
+
+/// Evaluates the assertions in order. Skips assertions whose `where` condition is false.
+pub(super) fn evaluate(
+    scenario: &Scenario,
+    outcome: &SimOutcome,
+    time_series: &TimeSeries,
+) -> Vec<AssertionResult> {
+    let property_indices: Vec<usize> =
+        property_assertions(scenario).map(|(index, ..)| index).collect();
+    let checked =
+        scenario.expect.iter().enumerate().filter(|(_, assertion)| assertion.is_enabled());
+    checked
+        .map(|(index, assertion)| {
+            let verdict = property_indices
+                .iter()
+                .position(|property_indices| *property_indices == index)
+                .and_then(|at| outcome.verdicts.get(at));
+            match &assertion.kind {
+                AssertionKind::Always { property }
+                | AssertionKind::Sometimes { goal: property }
+                    if confidentiality::is_named(scenario, property) =>
+                {
+                    check_confidentiality(scenario, assertion, outcome)
+                }
+                AssertionKind::Always { property } => {
+                    check_property(scenario, assertion, property, outcome, verdict)
+                }
+                AssertionKind::Eventually { property, .. } => {
+                    check_property(scenario, assertion, property, outcome, verdict)
+                }
+                AssertionKind::Outputs(_) => {
+                    let mut result = check_property(
+                        scenario,
+                        assertion,
+                        assertion.kind.subject(),
+                        outcome,
+                        verdict,
+                    );
+                    if let Some(violation) =
+                        result.violation.as_ref().filter(|_| result.detected_at.is_none())
+                    {
+                        result.detail = if violation.is_late {
+                            "violated: too late"
+                        } else {
+                            "violated: no such output"
+                        }
+                        .to_owned();
+                    }
+                    result
+                }
+                AssertionKind::Sometimes { goal } => {
+                    check_sometimes(scenario, assertion, goal, outcome, verdict)
+                }
+                AssertionKind::Metric { expr, window, comparison, bound, .. } => {
+                    let bound = Bound { assertion, expr, comparison: *comparison, limit: *bound };
+                    bound.check(scenario, outcome, time_series, *window)
+                }
+                AssertionKind::Recovery { expr, comparison, bound, within } => {
+                    let is_within_bound = |value| compare(value, *comparison, *bound).0;
+                    let mut result = empty_result(assertion, &expr.metric);
+                    (result.status, result.detail) = check_recovery(
+                        scenario,
+                        outcome,
+                        time_series,
+                        (expr, *within),
+                        is_within_bound,
+                    );
+                    result
+                }
+            }
+        })
+        .collect()
+}
+
+/// Checks that a metric returns to within its bound no later than `within` after the last fault ends, and that it stays
+/// there.
+///
+/// The metric is evaluated over consecutive windows, each one tenth as long as `within`.
+fn check_recovery(
+    scenario: &Scenario,
+    outcome: &SimOutcome,
+    time_series: &TimeSeries,
+    (term, within): (&MetricExpr, SimDuration),
+    is_within_bound: impl Fn(MetricValue) -> bool,
+) -> (AssertionStatus, String) {
+    let Some(repair) = outcome.last_repair.filter(|repair| repair.at <= outcome.end_time) else {
+        let detail = "no fault ended during this run";
+        return (AssertionStatus::NotExercised, detail.to_owned());
+    };
+    let mut declared = scenario.protocol.entry.metrics.iter();
+    let backlog = declared.find_map(|it| Some((it.name, it.completions?)));
+    let mut last_unhealthy = None;
+    let (mut has_sample, mut last_checked) = (false, repair.at);
+    let length = SimDuration::from_nanos(within.as_nanos() / 10);
+    for (at, metrics) in time_series.windows(repair.at, length) {
+        let count = |name| metrics.get(name).map(MetricValue::to_f64);
+        let value = metrics.evaluate(term);
+        let is_stalled =
+            match backlog.and_then(|(pending, completed)| count(pending).zip(count(completed))) {
+                Some((pending, completed)) => pending > 0.0 && completed == 0.0,
+                // This port does not count pending operations, so treat its requests as pending until the metric has its first
+                // sample.
+                None => value.is_none() && !has_sample && count("requests") > Some(0.0),
+            };
+        // The last window may be too short for anything to complete.
+        if is_stalled && metrics.virtual_time_ns >= length.as_nanos() {
+            (last_unhealthy, last_checked) = (Some(at), at);
+        } else if let Some(value) = value {
+            (has_sample, last_checked) = (true, at);
+            if !is_within_bound(value) {
+                last_unhealthy = Some(at);
+            }
+        }
+    }
+    let repair_phrase = describe_last_repair(scenario, repair);
+    let elapsed = last_unhealthy.map_or(SimDuration::ZERO, |at| at.since(repair.at));
+    if !has_sample && last_unhealthy.is_none() {
+        return (AssertionStatus::NotExercised, format!("nothing to measure {repair_phrase}"));
+    }
+    let status = match elapsed <= within {
+        // The metric may still recover before the deadline.
+        true if last_unhealthy == Some(last_checked) => AssertionStatus::Pending,
+        true => AssertionStatus::Held,
+        false => AssertionStatus::Violated,
+    };
+    let duration = format_duration(nanos(elapsed), within);
+    let detail = match last_unhealthy {
+        Some(at) if at == last_checked => {
+            format!("still not recovered {duration} {repair_phrase}")
+        }
+        Some(_) => format!("recovered {duration} {repair_phrase}"),
+        None => format!("recovered immediately {repair_phrase}"),
+    };
+    (status, detail)
+}
+
+/// Returns a phrase that describes the end of the last fault, such as `after the partition healed`.
+fn describe_last_repair(scenario: &Scenario, repair: FaultRepair) -> String {
+    let number = repair.fault.and_then(|fault| usize::try_from(fault).ok());
+    let Some(fault) = number.and_then(|index| scenario.faults.get(index)) else {
+        return match repair.fault {
+            None if matches!(scenario.timing, Timing::PartiallySynchronous { .. }) => {
+                "after the global stabilization time".to_owned()
+            }
+            _ => "after the last fault ended".to_owned(),
+        };
+    };
+    format!("after {}", FaultWording::of(&fault.kind).repair)
+}
+
+/// Combines the assertion results into the verdict of the run.
+pub(crate) fn verdict(scenario: &Scenario, results: &[AssertionResult]) -> Verdict {
+    let verdict_of = |result: &AssertionResult| match result.status {
+        _ if result.is_as_expected() => Verdict::Pass,
+        AssertionStatus::Held | AssertionStatus::Violated => Verdict::Fail,
+        AssertionStatus::Pending | AssertionStatus::NotExercised => Verdict::Inconclusive,
+    };
+    // The run is inconclusive unless every property in `expect_violation` was checked by an assertion.
+    let checked = |name: &String| {
+        results.iter().any(|result| result.expects_violation && result.subject == *name)
+    };
+    let baseline = match scenario.expect_violation.iter().all(checked) {
+        true => Verdict::Pass,
+        false => Verdict::Inconclusive,
+    };
+    results.iter().map(verdict_of).fold(baseline, Verdict::max)
+}
+
+/// Returns whether a node forged the sender of a message on links that reject forgeries.
+fn has_blocked_forgery(scenario: &Scenario, outcome: &SimOutcome) -> bool {
+    let is_forge = |behavior: &BehaviorSpec| matches!(behavior, BehaviorSpec::Forge { .. });
+    // Links that verify a MAC do not report to the engine. A fault that only forges has then forged if it has fired.
+    let only_forges = |fault: &FaultSpec| matches!(&fault.kind, FaultKind::Byzantine { behavior, .. } if behavior.iter().all(is_forge));
+    let mut faults = scenario.faults.iter().zip(&outcome.faults);
+    let has_forged = faults.any(|(fault, count)| count.fired > 0 && only_forges(fault));
+    outcome.counters.forgeries_rejected > 0 || has_forged && scenario.links.is_authenticated()
+}
+
+fn check_property(
+    scenario: &Scenario,
+    assertion: &Assertion,
+    name: &str,
+    outcome: &SimOutcome,
+    verdict: Option<&engine::sim::PropertyVerdict>,
+) -> AssertionResult {
+    let mut result = empty_result(assertion, name);
+    if let Some(info) = scenario.protocol.entry.property(name) {
+        (result.label, result.definition) = (info.number, info.description);
+    }
+    result.expects_violation = scenario.expect_violation.iter().any(|expected| expected == name);
+    let Some(verdict) = verdict else {
+        return result;
+    };
+    let blocked_forgery;
+    let check_result = match &verdict.result {
+        property::CheckResult::NotExercised
+            if scenario.protocol.entry.property(name).is_some_and(|it| it.detects_forgery)
+                && has_blocked_forgery(scenario, outcome) =>
+        {
+            blocked_forgery =
+                property::CheckResult::Held("no forged message was delivered".to_owned());
+            &blocked_forgery
+        }
+        result => result,
+    };
+    (result.status, result.detail) = match check_result {
+        property::CheckResult::Held(detail) => {
+            let elapsed = verdict.recovery_time.zip(outcome.last_repair);
+            let elapsed = elapsed.map(|(elapsed, repair)| {
+                let repair_phrase = describe_last_repair(scenario, repair);
+                format!("; satisfied {} {repair_phrase}", elapsed.rounded())
+            });
+            match Truncation::detect(scenario, outcome.stop_reason) {
+                Some(Truncation::ResourceLimit) => {
+                    (AssertionStatus::Pending, format!("{detail} so far"))
+                }
+                Some(Truncation::StopTime) | None => {
+                    (AssertionStatus::Held, format!("{detail}{}", elapsed.unwrap_or_default()))
+                }
+            }
+        }
+        property::CheckResult::NotExercised => {
+            (AssertionStatus::NotExercised, "not exercised in this run".to_owned())
+        }
+        property::CheckResult::Measured(_) => {
+            (AssertionStatus::NotExercised, "only measures and checks nothing".to_owned())
+        }
+        property::CheckResult::Pending(detail) => (AssertionStatus::Pending, detail.clone()),
+        property::CheckResult::Violated(violation) => {
+            result.violation = Some(violation.clone());
+            result.detected_at = verdict.violated_at;
+            let timing = match (result.violating_event(), outcome.stop_reason) {
+                (Some(moment), _) => {
+                    format!("violated at {} (event {})", format_instant(moment.at), moment.event)
+                }
+                (None, StopReason::Quiescent) if !violation.is_late => format!(
+                    "violated: still pending when the system went idle at {} (triggered by event {})",
+                    format_instant(outcome.end_time),
+                    violation.since.event
+                ),
+                (None, _) => format!(
+                    "violated: not satisfied in time (triggered by event {} at {})",
+                    violation.since.event,
+                    format_instant(violation.since.at)
+                ),
+            };
+            (AssertionStatus::Violated, timing)
+        }
+    };
+    result
+}
+
+/// Checks `always confidentiality` or `sometimes confidentiality`, which have no checker in the engine.
+fn check_confidentiality(
+    scenario: &Scenario,
+    assertion: &Assertion,
+    outcome: &SimOutcome,
+) -> AssertionResult {
+    let info = confidentiality::INFO;
+    let verdict = Some(&confidentiality::check(scenario, &outcome.faults));
+    if matches!(assertion.kind, AssertionKind::Sometimes { .. }) {
+        return check_sometimes(scenario, assertion, info.name, outcome, verdict);
+    }
+    AssertionResult {
+        definition: info.description,
+        ..check_property(scenario, assertion, info.name, outcome, verdict)
+    }
+}
+
+fn check_sometimes(
+    scenario: &Scenario,
+    assertion: &Assertion,
+    goal: &str,
+    outcome: &SimOutcome,
+    verdict: Option<&engine::sim::PropertyVerdict>,
+) -> AssertionResult {
+    let mut result = empty_result(assertion, goal);
+    let expected = |other: &&Assertion| {
+        other.is_enabled() && refers_to_any(&other.kind, &scenario.expect_violation)
+    };
+    result.waived = scenario.expect.iter().any(|other| expected(&other));
+    (result.status, result.detail) =
+        match (outcome.marks.get(goal), verdict.map(|verdict| &verdict.result)) {
+            (Some(mark), _) => {
+                let (at, node, event) =
+                    (format_instant(mark.first.at), mark.node.named(), mark.first.event);
+                (AssertionStatus::Held, format!("first occurred at {at} on {node} (event {event})"))
+            }
+            (None, Some(property::CheckResult::Held(detail))) => {
+                (AssertionStatus::Held, detail.clone())
+            }
+            (None, Some(property::CheckResult::Pending(detail))) => {
+                (AssertionStatus::Pending, detail.clone())
+            }
+            (None, Some(property::CheckResult::Violated(violation))) => {
+                (AssertionStatus::NotExercised, violation.message.clone())
+            }
+            (None, _) => (AssertionStatus::NotExercised, "never occurred in this run".to_owned()),
+        };
+    result
+}
+
+/// Returns whether the assertion refers to one of `properties`.
+fn refers_to_any(kind: &AssertionKind, properties: &[String]) -> bool {
+    match kind {
+        AssertionKind::Always { property } | AssertionKind::Eventually { property, .. } => {
+            properties.contains(property)
+        }
+        AssertionKind::Sometimes { .. }
+        | AssertionKind::Outputs(_)
+        | AssertionKind::Metric { .. }
+        | AssertionKind::Recovery { .. } => false,
+    }
+}

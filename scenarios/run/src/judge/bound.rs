@@ -1,0 +1,285 @@
+//! Checks a bound on a metric. Each [`Doubt`] widens the measured value to an interval, and the bound is decided only if the
+//! whole interval is on one side of it.
+
+use engine::sim::{SimOutcome, StopReason};
+use format::{Assertion, Comparison, MetricExpr, Scenario, Statistic, Threshold, TimeWindow};
+use kernel::property::{Moment, Violation};
+use kernel::summary::pluralize;
+use kernel::time::{SimDuration, SimTime, format_instant};
+use registry::metrics::MetricValue;
+
+use super::result::{AssertionResult, AssertionStatus, Doubt, Truncation, empty_result};
+use super::{Run, breakdown};
+use crate::execute::TimeSeries;
+use crate::metrics::{self, Metrics};
+use crate::step::ExplanationStep;
+
+/// The value of a metric, and the interval to which each doubt widens it.
+struct Estimate {
+    value: Option<MetricValue>,
+    doubts: [Option<(Doubt, [f64; 2])>; 2],
+}
+
+impl Estimate {
+    fn new(metrics: &Metrics, expr: &MetricExpr, truncation: Option<Doubt>) -> Estimate {
+        let value = metrics.evaluate(expr);
+        let if_continued = |value: MetricValue| match (expr.statistic, value) {
+            (Some(Statistic::Mean | Statistic::Percentile(_)), _)
+            | (None, MetricValue::Ratio(..)) => [0.0, f64::MAX],
+            (None, _) if metrics.is_level(&expr.metric) => [0.0, f64::MAX],
+            (Some(Statistic::Min), _) => [0.0, value.to_f64()],
+            (Some(Statistic::Max) | None, _) => [value.to_f64(), f64::MAX],
+        };
+        let truncated = truncation.zip(value.map(if_continued));
+        let unfinished =
+            metrics.unfinished_range(expr).map(|(count, ends)| (Doubt::Unfinished(count), ends));
+        Estimate { value, doubts: [truncated, unfinished] }
+    }
+}
+
+impl Run {
+    /// Returns the lowest and the highest value that a metric of the whole run can have, or `None` if there is no doubt.
+    pub fn metric_range(&self, scenario: &Scenario, expr: &MetricExpr) -> Option<[f64; 2]> {
+        let truncation = Truncation::detect(scenario, self.stop_reason).map(|_| Doubt::Truncated);
+        let ranges = Estimate::new(&self.metrics, expr, truncation).doubts.into_iter().flatten();
+        ranges.map(|it| it.1).reduce(|a, b| [a[0].min(b[0]), a[1].max(b[1])])
+    }
+}
+
+/// Returns whether a comparison holds for the values in an interval, or `None` if that depends on the value.
+pub fn decide(comparison: Comparison, [low, high]: [f64; 2], limit: f64) -> Option<bool> {
+    let holds = comparison.holds(&low, &limit);
+    (holds == comparison.holds(&high, &limit) && !(low < limit && limit < high)).then_some(holds)
+}
+
+/// An assertion that compares a metric with a limit.
+pub(super) struct Bound<'a> {
+    pub(super) assertion: &'a Assertion,
+    pub(super) expr: &'a MetricExpr,
+    pub(super) comparison: Comparison,
+    pub(super) limit: Threshold,
+}
+
+impl Bound<'_> {
+    /// Checks the bound in a window of a run.
+    pub(super) fn check(
+        &self,
+        scenario: &Scenario,
+        outcome: &SimOutcome,
+        time_series: &TimeSeries,
+        window: TimeWindow,
+    ) -> AssertionResult {
+        let not_checked = |reason| AssertionResult {
+            detail: format!("not checked: {reason}"),
+            ..empty_result(self.assertion, &self.expr.metric)
+        };
+        let Some(metrics) = time_series.window(window) else {
+            return not_checked("no metric snapshots were taken during this run");
+        };
+        let [from, until] = window.bounds().map(|at| Some(SimTime::ZERO.after(at?)));
+        if outcome.stop_reason == StopReason::Time && from.is_some_and(|at| at >= outcome.end_time)
+        {
+            return not_checked("the window starts after `stop.at`");
+        }
+        // Cutting the run short does not affect a window that has already ended.
+        let truncation = match (Truncation::detect(scenario, outcome.stop_reason), until) {
+            (_, Some(at)) if at <= outcome.end_time => None,
+            (_, Some(_)) if outcome.stop_reason == StopReason::Time => Some(Doubt::WindowAfterStop),
+            (truncation, _) => truncation.map(|_| Doubt::Truncated),
+        };
+        let mut result = self.compare(&metrics, Estimate::new(&metrics, self.expr, truncation));
+        if result.is_violation() {
+            self.locate_violation(&mut result, &metrics, outcome);
+        }
+        result
+    }
+
+    /// Compares the metric with the limit. If a doubt leaves the comparison undecided, the result names the first one.
+    fn compare(&self, metrics: &Metrics, Estimate { value, doubts }: Estimate) -> AssertionResult {
+        let mut result = empty_result(self.assertion, &self.expr.metric);
+        let failed = metrics.totals(&self.expr.metric).map_or(0, |it| it.failed);
+        let mut doubts = doubts.into_iter().flatten();
+        let Some(value) = value else {
+            result.doubt = doubts.next().map(|it| it.0);
+            (result.status, result.detail) = match result.doubt {
+                Some(doubt) => (AssertionStatus::Pending, format!("no value, because {doubt}")),
+                None if failed > 0 => (
+                    result.status,
+                    format!(
+                        "nothing to measure: {} failed, and none succeeded",
+                        pluralize(failed, "operation")
+                    ),
+                ),
+                None => {
+                    (result.status, metrics::missing_value_reason(&self.expr.metric).to_owned())
+                }
+            };
+            return result;
+        };
+        let (holds, [_, limit], [measured, bound]) = compare(value, self.comparison, self.limit);
+        result.doubt =
+            doubts.find(|it| decide(self.comparison, it.1, limit).is_none()).map(|it| it.0);
+        let operator = self.comparison.symbol();
+        let relation =
+            format!("{measured} {}{operator} {bound}", if holds { "" } else { "is not " });
+        (result.status, result.detail) = match result.doubt {
+            Some(Doubt::Truncated) => (
+                AssertionStatus::Pending,
+                format!("{measured} so far, expected {operator} {bound}"),
+            ),
+            Some(doubt) => (AssertionStatus::Pending, format!("{relation} so far, but {doubt}")),
+            None if !holds => (AssertionStatus::Violated, relation),
+            None if failed == 0 => (AssertionStatus::Held, relation),
+            // A bound on a duration holds only for the operations that succeeded.
+            None => (
+                AssertionStatus::Held,
+                format!("{relation}, not counting {}", pluralize(failed, "failed operation")),
+            ),
+        };
+        result
+    }
+
+    /// Adds the events and the counts from which an explanation of the violation starts.
+    fn locate_violation(
+        &self,
+        result: &mut AssertionResult,
+        metrics: &Metrics,
+        outcome: &SimOutcome,
+    ) {
+        let metric = self.expr.metric.as_str();
+        attribute_to_mark(result, metrics, self.comparison, self.limit);
+        if !matches!(self.comparison, Comparison::Less | Comparison::AtMost) {
+            result.explanation.extend(breakdown::break_down_shortfall(metrics, metric));
+        } else if self.expr.kind.is_none() {
+            result.explanation.extend(breakdown::break_down_count(metrics, metric));
+            result.slowest = match metric {
+                "virtual_time" => {
+                    Some((SimTime::ZERO, Moment { at: outcome.end_time, event: outcome.events }))
+                }
+                _ => metrics.slowest_sample(metric),
+            };
+            if let Some((since, end)) = result.slowest.take_if(|it| it.1.event > outcome.events) {
+                result.explanation.push(ExplanationStep::note(format!(
+                    "the slowest sample lasted from {} to {}, which is after `stop.at`; raise it to see the events",
+                    format_instant(since),
+                    format_instant(end.at)
+                )));
+                result.outlasts_run = true;
+            }
+            result.peak = metrics.gauge_peak(metric);
+            if let Some((_, highest)) = result.peak {
+                let prefix = if self.expr.statistic == Some(Statistic::Max) { "" } else { "peak " };
+                result.detail += &format!(", {prefix}reached at {}", format_instant(highest.at));
+            }
+        }
+    }
+}
+
+/// If a mark occurred too often, makes its last occurrence in the window the violating event.
+fn attribute_to_mark(
+    result: &mut AssertionResult,
+    metrics: &Metrics,
+    comparison: Comparison,
+    bound: Threshold,
+) {
+    let Some((name, mark)) = registry::metrics::counted_mark(&result.subject)
+        .and_then(|name| metrics.marks.get_key_value(name))
+    else {
+        return;
+    };
+    let (_, [count, limit], _) = compare(mark.count.into(), comparison, bound);
+    if mark.count > 0 && (count > limit || comparison == Comparison::Less) {
+        let (moment, node) = mark.last;
+        let message =
+            format!("{} emitted the mark `{name}` at {}", node.named(), format_instant(moment.at));
+        result.violation = Some(Violation::new(moment, &[node], message));
+        result.detected_at = Some(moment);
+    }
+}
+
+/// Rounds `value` to three significant digits. Keeps more digits if rounding would change the result of comparing
+/// `value` with any of the `limits`.
+fn round_for_comparison(value: f64, limits: &[f64]) -> f64 {
+    let preserves_comparisons = |rounded: &f64| {
+        limits.iter().all(|limit| rounded.partial_cmp(limit) == value.partial_cmp(limit))
+    };
+    (2..16_usize)
+        .filter_map(|decimals| format!("{value:.decimals$e}").parse::<f64>().ok())
+        .find(preserves_comparisons)
+        .unwrap_or(value)
+}
+
+/// Formats a bound without the rounding errors of its expression, unless they decide its comparison with `value`.
+fn format_bound(bound: f64, value: f64) -> String {
+    let rounded = format!("{bound:.12e}").parse::<f64>().ok();
+    let is_equivalent =
+        |it: &f64| it.fract() != 0.0 && it.partial_cmp(&value) == bound.partial_cmp(&value);
+    rounded.filter(is_equivalent).unwrap_or(bound).to_string()
+}
+
+/// Formats a duration in nanoseconds with enough digits to compare it with `bound`: `1.82s`, or `9.001ms` if the
+/// bound is `9ms`.
+pub(super) fn format_duration(ns: f64, bound: SimDuration) -> String {
+    let (unit, name) = [(1e9, "s"), (1e6, "ms"), (1e3, "us")]
+        .into_iter()
+        .find(|(unit, _)| ns >= *unit)
+        .unwrap_or((1.0, "ns"));
+    let rounded = round_for_comparison(ns / unit, &[nanos(bound) / unit]);
+    format!("{rounded}{name}")
+}
+
+#[expect(
+    clippy::cast_precision_loss,
+    reason = "scenario durations are far below 2^53 ns, which is 104 days"
+)]
+pub(crate) fn nanos(time: SimDuration) -> f64 {
+    time.as_nanos() as f64
+}
+
+/// Compares a value with its bound. Returns whether the comparison holds, and both operands as numbers and as strings.
+pub(super) fn compare(
+    value: MetricValue,
+    comparison: Comparison,
+    bound: Threshold,
+) -> (bool, [f64; 2], [String; 2]) {
+    let left = value.to_f64();
+    let (right, texts) = match (bound, value) {
+        (Threshold::Time(bound), _) => {
+            (nanos(bound), [format_duration(left, bound), bound.to_string()])
+        }
+        (Threshold::Number(bound), MetricValue::Integer(_)) => {
+            (bound, [value.to_string(), format_bound(bound, left)])
+        }
+        (Threshold::Number(bound), MetricValue::Ratio(..)) => {
+            // A success ratio of 0.9999 must not be printed as 1.
+            let rounded = round_for_comparison(left, &[bound, 1.0]);
+            (bound, [rounded.to_string(), format_bound(bound, left)])
+        }
+    };
+    (comparison.holds(&left, &right), [left, right], texts)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{SimDuration, format_bound, format_duration, round_for_comparison};
+
+    #[test]
+    fn durations_have_three_significant_digits() {
+        let bound = SimDuration::from_millis(9);
+        assert_eq!(format_duration(1_823_958_535.0, bound), "1.82s");
+        assert_eq!(format_duration(9_348_899.0, bound), "9.35ms");
+        assert_eq!(format_duration(70_000_000.0, bound), "70ms");
+    }
+
+    #[test]
+    fn rounding_preserves_comparison_with_bound() {
+        let bound = SimDuration::from_millis(9);
+        assert_eq!(format_duration(9_000_001.0, bound), "9.000001ms");
+        assert_eq!(format_duration(8_999_600.0, bound), "8.9996ms");
+        assert_eq!(format_duration(9_000_000.0, bound), "9ms");
+        assert_eq!(format_bound(0.1 + 0.2, 0.5), "0.3");
+        assert_eq!(format_bound(0.1 + 0.2, 0.3), "0.30000000000000004");
+        let ratio = round_for_comparison(0.989_96, &[0.99]);
+        assert_eq!(ratio.to_string(), "0.98996");
+    }
+}

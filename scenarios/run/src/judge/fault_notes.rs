@@ -1,0 +1,149 @@
+//! Warnings about the faults of a run: faults that never fired, and faults outside the protocol's fault model.
+
+use engine::sim::SimOutcome;
+use format::{BehaviorSpec, DiskAfterCrash, FaultKind, FaultSpec, Scenario, TriggerSpec};
+use kernel::protocol_spec::{FaultFamily, FaultModel};
+use kernel::time::format_instant;
+
+use crate::plan::{self, FaultReport};
+use crate::policy::Policy;
+
+/// Returns the reports of a run's faults with the descriptions and notes that [`judge`](super::judge) omits.
+pub(crate) fn describe_faults(scenario: &Scenario, outcome: &SimOutcome) -> Vec<FaultReport> {
+    let mut reports = plan::fault_reports(scenario, &outcome.faults);
+    for report in &mut reports {
+        report.description = plan::describe_fault(scenario, report);
+    }
+    annotate(scenario, outcome, &mut reports);
+    reports
+}
+
+/// Adds the notes to the reports of a run's faults. The reports of `scenario.faults` are the last ones.
+fn annotate(scenario: &Scenario, outcome: &SimOutcome, reports: &mut [FaultReport]) {
+    let (network, listed) =
+        reports.split_at_mut(reports.len().saturating_sub(scenario.faults.len()));
+    for report in network.iter_mut().filter(|report| report.is_vacuous()) {
+        report.why_never_fired = Some("it affected no message".to_owned());
+    }
+    for ((report, fault), count) in listed.iter_mut().zip(&scenario.faults).zip(&outcome.faults) {
+        if report.is_vacuous() {
+            report.why_never_fired = Some(match count.has_begun {
+                true => why_no_effect(&fault.kind).to_owned(),
+                false if selects_no_node(fault, scenario) => "it selects no node".to_owned(),
+                false => why_not_begun(fault, outcome),
+            });
+        } else if count.fired > 0 && scenario.expect_violation.is_empty() {
+            report.outside_model = why_outside_model(scenario, fault, outcome);
+        }
+    }
+}
+
+fn selects_no_node(fault: &FaultSpec, scenario: &Scenario) -> bool {
+    let sets = fault.kind.node_sets();
+    fault.kind.target_mark().is_none() && sets.iter().any(|(_, set)| set.size(scenario.nodes) == 0)
+}
+
+fn why_not_begun(fault: &FaultSpec, outcome: &SimOutcome) -> String {
+    let end = format_instant(outcome.end_time);
+    match (&fault.trigger, fault.kind.target_mark()) {
+        (Some(TriggerSpec::When(_)), None) => {
+            format!("its trigger had not occurred when the run ended at {end}")
+        }
+        (_, Some(mark)) => format!("it was never due after a node had emitted the mark `{mark}`"),
+        (_, None) => format!("the run ended at {end}, before it was due"),
+    }
+}
+
+const fn why_no_effect(kind: &FaultKind) -> &'static str {
+    match kind {
+        FaultKind::Crash { .. }
+        | FaultKind::Kill { .. }
+        | FaultKind::CorruptFile { .. }
+        | FaultKind::Pause { .. }
+        | FaultKind::Leave { .. }
+        | FaultKind::Churn { .. } => "its target was already down",
+        FaultKind::Join { .. } => "its target was already a member",
+        FaultKind::Slow { .. } => "its target handled no event while it was active",
+        FaultKind::BrownOut { .. } => "its target sampled no service time while it was active",
+        FaultKind::Omission { .. } | FaultKind::Degrade { .. } => {
+            "it selected no message while it was active"
+        }
+        FaultKind::Byzantine { .. } => "its target sent no message that the behavior changes",
+        FaultKind::Eavesdrop { .. } => "no message was sent on its channels while it was active",
+        FaultKind::SlowDisk { .. } | FaultKind::FullDisk { .. } | FaultKind::FailingDisk { .. } => {
+            "it affected no write of its target"
+        }
+        FaultKind::LostWrites { .. } | FaultKind::TornWrite { .. } => {
+            "its target did not crash after a write while it was active"
+        }
+        FaultKind::Skew { .. } | FaultKind::Drift { .. } | FaultKind::Step { .. } => {
+            "its target did not use an affected clock"
+        }
+        FaultKind::Partition { .. }
+        | FaultKind::OneWay { .. }
+        | FaultKind::Bridge { .. }
+        | FaultKind::MajorityRing { .. }
+        | FaultKind::Isolate { .. } => "no message was sent across it while it was active",
+        FaultKind::Chaos { .. } => "only `stormglass check` injects it",
+    }
+}
+
+/// Returns the reason why the protocol may not tolerate a fault that has fired, if there is one.
+fn why_outside_model(
+    scenario: &Scenario,
+    fault: &FaultSpec,
+    outcome: &SimOutcome,
+) -> Option<&'static str> {
+    const STABLE_STORAGE: &str =
+        "the crash-recovery model assumes that stable storage survives a crash";
+    let protocol = &scenario.protocol;
+    // A program does not declare its fault model.
+    if !Policy::of(scenario).has_state_machines && scenario.stated_fault_model.is_none() {
+        return None;
+    }
+    let (model, counters) = (scenario.fault_model(), &outcome.counters);
+    let restart = |loses_storage: bool| match model {
+        FaultModel::CrashStop => {
+            Some("its fault model is crash-stop, in which a node never restarts")
+        }
+        FaultModel::Byzantine => {
+            Some("in its fault model, a node that restarts counts as Byzantine")
+        }
+        FaultModel::CrashRecovery => {
+            (loses_storage && counters.writes > 0).then_some(STABLE_STORAGE)
+        }
+    };
+    let late = protocol
+        .entry
+        .info
+        .is_synchronous
+        .then_some("it assumes a synchronous system, in which no node and no message is late");
+    let family = fault.kind.family(fault.end)?;
+    let reason = match &fault.kind {
+        FaultKind::Kill { .. } => return None,
+        // The run ended before the restart.
+        _ if family == FaultFamily::Restarts && counters.recoveries == 0 => return None,
+        FaultKind::Crash { disk, .. } if family == FaultFamily::Restarts => {
+            restart(*disk == DiskAfterCrash::Lost)
+        }
+        FaultKind::Churn { .. } => restart(false),
+        FaultKind::CorruptFile { .. } | FaultKind::LostWrites { .. } => Some(STABLE_STORAGE),
+        FaultKind::Byzantine { behavior, .. } => {
+            let is_tolerated = behavior.iter().all(|behavior| match behavior {
+                BehaviorSpec::Forge { .. } => scenario.links.is_authenticated(),
+                _ => model == FaultModel::Byzantine,
+            });
+            let reason = match model {
+                FaultModel::Byzantine => "its links are not authenticated",
+                _ => "its fault model has no Byzantine nodes",
+            };
+            (!is_tolerated).then_some(reason)
+        }
+        FaultKind::Pause { .. }
+        | FaultKind::Slow { .. }
+        | FaultKind::BrownOut { .. }
+        | FaultKind::Degrade { .. } => late,
+        _ => None,
+    };
+    scenario.fault_assumptions().exclusion_reason(family).or(reason)
+}

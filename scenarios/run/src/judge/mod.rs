@@ -1,0 +1,173 @@
+//! The second stage of a run: evaluates the assertions on an [`Execution`]. It simulates nothing.
+
+mod assertions;
+mod bound;
+mod breakdown;
+mod fault_notes;
+mod result;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use engine::sim::{MarkCount, Outage, SimOutcome, StopReason};
+use engine::trace::Trace;
+use format::Scenario;
+use kernel::id::NodeId;
+use kernel::property::Moment;
+use kernel::protocol_spec::FaultTolerance;
+
+use super::execute::{Execution, ProtocolPanic, TimeSeries};
+use super::plan::{self, FaultReport};
+use crate::metrics::Metrics;
+
+pub(super) use assertions::verdict;
+pub use bound::decide;
+pub(super) use bound::nanos;
+pub(super) use fault_notes::describe_faults;
+pub use result::{AssertionResult, AssertionStatus, Doubt, Verdict};
+
+/// A warning that more nodes were faulty than the protocol tolerates, so that its guarantees do not apply to the run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct TooManyFaulty {
+    /// The number of nodes that crashed permanently, were Byzantine, omitted messages or had not recovered yet.
+    pub faulty: u32,
+    /// The number of faulty nodes that the protocol tolerates, and the reason for that bound.
+    pub tolerance: FaultTolerance,
+}
+
+/// The results of one run of a scenario.
+#[derive(Clone, Debug)]
+pub struct Run {
+    /// The overall result.
+    pub verdict: Verdict,
+    /// The result of each assertion.
+    pub assertions: Vec<AssertionResult>,
+    /// The reason why the run ended.
+    pub stop_reason: StopReason,
+    /// The network faults, followed by the scenario's faults in order.
+    pub faults: Vec<FaultReport>,
+    /// Set if more nodes were faulty than the protocol tolerates, unless the scenario expects a violation.
+    pub too_many_faulty: Option<TooManyFaulty>,
+    /// The nodes that count toward the protocol's fault tolerance. Empty if the protocol declares none.
+    pub faulty_nodes: BTreeSet<NodeId>,
+    /// The numbers of the crashes that exceeded the fault tolerance while another node was faulty or still recovering.
+    pub excess_crashes: Vec<u32>,
+    /// The metrics of the whole run.
+    pub metrics: Metrics,
+    /// The metric snapshots that the assertions or options requested.
+    pub time_series: TimeSeries,
+    /// The recorded marks, by name.
+    pub marks: BTreeMap<&'static str, MarkCount>,
+    /// The crashed nodes and the moment of each crash.
+    pub crashed: BTreeMap<NodeId, Moment>,
+    /// The longest wait of a closed-loop client, if it was long enough to distort the metrics.
+    pub blocked_client: Option<engine::sim::BlockedClient>,
+    /// The estimated memory used by all node states and the overlay graph, in bytes.
+    pub state_bytes: u64,
+    /// A 64-bit hash of all events.
+    pub fingerprint: u64,
+    /// The trace, if one was recorded in memory rather than sent to a sink.
+    pub trace: Option<Trace>,
+    /// The panic, if the protocol panicked.
+    pub panicked: Option<ProtocolPanic>,
+    /// Whether an explanation omits steps, because the run is too long.
+    pub is_explanation_abridged: bool,
+    /// The first divergence between two runs, if the scenario was nondeterministic.
+    pub divergence: Option<RunDivergence>,
+}
+
+/// The point at which two runs with the same scenario and seed diverge.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RunDivergence {
+    /// The first differing event of each run, as a trace line. `None` if that run had already ended or the event was
+    /// not recorded.
+    pub lines: [Option<String>; 2],
+    /// The fingerprints of the two runs.
+    pub fingerprints: [u64; 2],
+}
+
+impl Run {
+    /// Returns the reason why the nodes' program could not be simulated, if that ended the run.
+    #[must_use]
+    pub fn hosting_error(&self) -> Option<&str> {
+        self.panicked.as_ref().filter(|it| it.is_hosting_error).map(|it| it.message.as_str())
+    }
+}
+
+/// Evaluates the assertions of a scenario. A run in which the protocol panicked has no results.
+pub(super) fn judge(scenario: &Scenario, execution: Execution) -> Run {
+    let Execution { outcome, time_series, panicked, .. } = execution;
+    let _names = scenario.names.enter();
+    let assertions = match panicked {
+        Some(_) => Vec::new(),
+        None => assertions::evaluate(scenario, &outcome, &time_series),
+    };
+
+    let tolerance = scenario.fault_assumptions().tolerance;
+    let faulty_nodes = tolerance.map(|_| plan::faulty_nodes(scenario, &outcome));
+    let faulty_nodes = faulty_nodes.unwrap_or_default();
+    let (most_recovering, excess_crashes) =
+        tolerance.map(|it| count_outages(it, &outcome, &faulty_nodes)).unwrap_or_default();
+    Run {
+        verdict: match &panicked {
+            Some(it) if it.is_hosting_error => Verdict::Inconclusive,
+            Some(_) => Verdict::Panicked,
+            None => verdict(scenario, &assertions),
+        },
+        assertions,
+        stop_reason: outcome.stop_reason,
+        faults: plan::fault_reports(scenario, &outcome.faults),
+        too_many_faulty: tolerance
+            .and_then(|it| too_many_faulty(scenario, it, &faulty_nodes, most_recovering)),
+        excess_crashes,
+        faulty_nodes,
+        metrics: time_series.total(),
+        time_series,
+        marks: outcome.marks,
+        crashed: outcome.crashed_nodes,
+        blocked_client: outcome.blocked_client,
+        state_bytes: outcome.state_bytes,
+        fingerprint: outcome.fingerprint,
+        trace: outcome.trace,
+        panicked,
+        is_explanation_abridged: false,
+        divergence: None,
+    }
+}
+
+/// Returns the largest number of nodes that were faulty at the same time, including those that had not recovered yet. Also
+/// returns the crashes without which that number would have stayed within the tolerance.
+fn count_outages(
+    tolerance: FaultTolerance,
+    outcome: &SimOutcome,
+    faulty: &BTreeSet<NodeId>,
+) -> (usize, Vec<u32>) {
+    let (mut most, mut excess, mut open) = (0, Vec::new(), Vec::<&Outage>::new());
+    let misbehaving = faulty.iter().filter(|it| !outcome.crashed_nodes.contains_key(it));
+    for outage in &outcome.outages {
+        open.retain(|it| it.end.is_none_or(|end| end > outage.start));
+        open.push(outage);
+        let count = |ignored: &[u32]| {
+            let nodes = open.iter().filter(|it| !ignored.contains(&it.fault)).map(|it| &it.node);
+            BTreeSet::from_iter(nodes.chain(misbehaving.clone())).len()
+        };
+        most = most.max(count(&[]));
+        if count(&excess) > tolerance.max_faulty as usize {
+            excess.push(outage.fault);
+        }
+    }
+    (most, excess)
+}
+
+/// Checks whether more nodes were faulty than the protocol tolerates. Scenarios that expect a violation are exempt.
+fn too_many_faulty(
+    scenario: &Scenario,
+    tolerance: FaultTolerance,
+    faulty: &BTreeSet<NodeId>,
+    most_concurrent: usize,
+) -> Option<TooManyFaulty> {
+    let has_essential_node_failed = faulty.iter().any(|node| !tolerance.may_fail(*node));
+    let faulty = u32::try_from(faulty.len().max(most_concurrent)).unwrap_or(u32::MAX);
+    let is_exceeded = (faulty > tolerance.max_faulty || has_essential_node_failed)
+        && scenario.expect_violation.is_empty();
+    is_exceeded.then_some(TooManyFaulty { faulty, tolerance })
+}

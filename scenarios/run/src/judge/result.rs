@@ -1,0 +1,223 @@
+//! The results of assertions and runs.
+
+use std::fmt;
+
+use engine::sim::StopReason;
+use format::{Assertion, AssertionClass, Scenario, SourceSpan, StopWhen};
+use kernel::property::{Moment, Violation};
+use kernel::summary::pluralize;
+use kernel::time::{SimDuration, SimTime};
+
+use crate::execute::Causes;
+use crate::step::ExplanationStep;
+
+/// The overall result of a run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum Verdict {
+    /// Every assertion held.
+    Pass,
+    /// The run ended too early to decide an assertion, or did not exercise it.
+    Inconclusive,
+    /// An assertion was violated, or an expected violation did not occur.
+    Fail,
+    /// Two runs with the same scenario and seed diverged.
+    Nondeterministic,
+    /// The protocol panicked.
+    Panicked,
+}
+
+impl Verdict {
+    /// Returns the name of the verdict in JSON output.
+    #[must_use]
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Verdict::Pass => "pass",
+            Verdict::Inconclusive => "inconclusive",
+            Verdict::Fail => "fail",
+            Verdict::Nondeterministic => "nondeterministic",
+            Verdict::Panicked => "panicked",
+        }
+    }
+}
+
+/// The status of an assertion.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum AssertionStatus {
+    /// The assertion held.
+    Held,
+    /// The assertion was violated.
+    Violated,
+    /// The run ended before the assertion could be decided.
+    Pending,
+    /// The run contained nothing that the assertion checks, or never reached the goal of a `sometimes` assertion.
+    NotExercised,
+}
+
+impl AssertionStatus {
+    /// Returns the name of the status in JSON output.
+    #[must_use]
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            AssertionStatus::Held => "held",
+            AssertionStatus::Violated => "violated",
+            AssertionStatus::Pending => "pending",
+            AssertionStatus::NotExercised => "not_exercised",
+        }
+    }
+}
+
+/// A reason why the true result of an assertion may differ from the observed one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Doubt {
+    /// The run ended while the system was still active.
+    Truncated,
+    /// The time window ends after `stop.at`.
+    WindowAfterStop,
+    /// This number of operations had not finished.
+    Unfinished(u64),
+    /// The clocks of the nodes may differ by this much, or by any amount.
+    Clocks(Option<SimDuration>),
+    /// A process was stopped while the others were still running.
+    Interrupted,
+}
+
+impl fmt::Display for Doubt {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Doubt::Truncated => f.write_str("the run ended too early"),
+            Doubt::Unfinished(count) => {
+                write!(f, "{} did not finish", pluralize(*count, "operation"))
+            }
+            Doubt::WindowAfterStop => f.write_str("the window ends after `stop.at`"),
+            Doubt::Clocks(Some(it)) => {
+                write!(f, "the nodes' clocks may differ by {}", it.rounded())
+            }
+            Doubt::Clocks(None) => f.write_str("the nodes' clocks are not synchronized"),
+            Doubt::Interrupted => {
+                f.write_str("a node may have been stopped before the system was idle")
+            }
+        }
+    }
+}
+
+/// The result of evaluating one assertion.
+#[derive(Clone, Debug)]
+pub struct AssertionResult {
+    /// The source text of the assertion.
+    pub text: String,
+    /// The class of the assertion.
+    pub class: AssertionClass,
+    /// The name of the property, mark or metric that the assertion refers to.
+    pub subject: String,
+    /// The label of the property in the literature. May be empty.
+    pub label: &'static str,
+    /// A one-sentence definition of the property. Empty for marks and metrics.
+    pub definition: &'static str,
+    /// The status at the end of the run.
+    pub status: AssertionStatus,
+    /// Whether the scenario lists the property in `expect_violation`.
+    pub expects_violation: bool,
+    /// Whether the run can pass even if this assertion is not exercised. This applies to `sometimes` assertions in a
+    /// run that expects a violation.
+    pub waived: bool,
+    /// A short description of the result, for the report.
+    pub detail: String,
+    /// The violation, if the assertion checks a property that was violated.
+    pub violation: Option<Violation>,
+    /// The event at which the checker reported the violation. `None` if the violation was only detected at the end of
+    /// the run.
+    pub detected_at: Option<Moment>,
+    /// The start and end of the slowest sample, if a duration exceeded its bound. For `virtual_time`, this is the whole
+    /// run.
+    pub slowest: Option<(SimTime, Moment)>,
+    /// Whether the slowest sample ended after the run, so that no event of the run shows it.
+    pub outlasts_run: bool,
+    /// Set if a gauge exceeded its bound. Holds the time at which the gauge last rose above zero, and the moment of its
+    /// peak.
+    pub peak: Option<(SimTime, Moment)>,
+    /// The reason why the assertion is undecided, unless a checker gave it.
+    pub doubt: Option<Doubt>,
+    /// The faults that the violation needs, if they were established.
+    pub causes: Option<Causes>,
+    /// The explanation of the violation: its causes, the steps that led to it, and the runs without each cause.
+    pub explanation: Vec<ExplanationStep>,
+    /// The location of the assertion in the scenario file.
+    pub span: SourceSpan,
+}
+
+impl AssertionResult {
+    /// Returns the event that made the violation irreversible. Returns `None` if there is no violation, or if the
+    /// violation is a missed deadline.
+    ///
+    /// A safety checker may detect the violation after this event. The linearizability checker, for example, detects it
+    /// only at the end of the run.
+    #[must_use]
+    pub fn violating_event(&self) -> Option<Moment> {
+        let safety_violation =
+            self.violation.as_ref().filter(|_| self.class == AssertionClass::Always);
+        self.detected_at.or(safety_violation.map(|violation| violation.since))
+    }
+
+    /// Returns whether the assertion was violated, even if the violation was expected.
+    #[must_use]
+    pub fn is_violation(&self) -> bool {
+        self.status == AssertionStatus::Violated
+    }
+
+    /// Returns whether the result is the one that the scenario expects.
+    #[must_use]
+    pub fn is_as_expected(&self) -> bool {
+        match self.status {
+            AssertionStatus::Held => !self.expects_violation,
+            AssertionStatus::Violated => self.expects_violation,
+            AssertionStatus::Pending => false,
+            AssertionStatus::NotExercised => self.waived,
+        }
+    }
+}
+
+/// Returns the result of an assertion that was not exercised.
+pub(super) fn empty_result(assertion: &Assertion, subject: &str) -> AssertionResult {
+    AssertionResult {
+        text: assertion.text.clone(),
+        class: assertion.kind.class(),
+        subject: subject.to_owned(),
+        label: "",
+        definition: "",
+        status: AssertionStatus::NotExercised,
+        expects_violation: false,
+        waived: false,
+        detail: String::new(),
+        violation: None,
+        detected_at: None,
+        slowest: None,
+        outlasts_run: false,
+        peak: None,
+        causes: None,
+        doubt: None,
+        explanation: vec![],
+        span: assertion.span,
+    }
+}
+
+/// The reason why a run ended while its results could still change.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Truncation {
+    /// The run reached the scenario's stop time before it became idle, so counts could still grow. Anything that had
+    /// not happened by then is treated as never happening.
+    StopTime,
+    /// The run hit an event or memory limit at an arbitrary point. Only results that can no longer change are decided.
+    ResourceLimit,
+}
+
+impl Truncation {
+    pub(super) fn detect(scenario: &Scenario, stop_reason: StopReason) -> Option<Truncation> {
+        match stop_reason {
+            StopReason::Events | StopReason::Memory => Some(Truncation::ResourceLimit),
+            StopReason::Time if scenario.stop.when == StopWhen::Quiescent => {
+                Some(Truncation::StopTime)
+            }
+            StopReason::Time | StopReason::Quiescent | StopReason::Panicked => None,
+        }
+    }
+}

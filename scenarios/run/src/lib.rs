@@ -1,0 +1,266 @@
+//! Runs a scenario, evaluates its assertions and explains any violations.
+//!
+//! ```text
+//! Scenario ──plan──▶ configuration ──execute──▶ Execution ──judge──▶ Run ──diagnose──▶ Run with causes
+//! ```
+//!
+//! Each stage imports only the earlier ones. A rerun is a value of `Variation`, which `diagnose` passes to the earlier stages.
+
+mod diagnose;
+mod distributed;
+mod excerpt;
+mod execute;
+mod jepsen;
+mod judge;
+mod limitations;
+pub mod metrics;
+mod model_limits;
+mod plan;
+mod playback;
+mod policy;
+pub mod pool;
+mod profile;
+mod shard;
+pub mod snapshot;
+mod step;
+pub mod storage;
+pub mod testing;
+mod uncertainty;
+
+use std::sync::Arc;
+use std::sync::atomic::AtomicUsize;
+
+use engine::sim::SimOutcome;
+use engine::trace::TraceSink;
+use format::{Scenario, TraceLevel as Level};
+use kernel::protocol_spec::Terminal;
+
+use execute::cluster::RecordingOptions;
+use execute::{Execution, Executor, Probes, RECORDED_FULL_MAX, RECORDED_MAX, execute};
+use judge::{describe_faults, judge};
+use policy::Policy;
+
+pub use diagnose::Trials;
+pub use diagnose::diagnose;
+pub use distributed::{DistributedRun, PartRun};
+pub use excerpt::excerpt;
+pub use execute::cluster::keys_from_seed;
+pub use execute::cluster::{may_duplicate, property_assertions};
+pub use execute::{
+    Cause, Causes, FaultClass, Interruption, MessageKey, Minimality, Occurrence, ProtocolPanic,
+    TimeSeries, is_simulating, real_time_engine, record_panic_location,
+};
+pub use execute::{
+    CheckSelection, FaultSelection, LiveRun, Unexplored, Variation, Weakening, explore_engine,
+};
+pub use jepsen::{jepsen_history, record_history};
+pub use judge::decide;
+pub use judge::{
+    AssertionResult, AssertionStatus, Doubt, Run, RunDivergence, TooManyFaulty, Verdict,
+};
+pub use kernel::time::format_instant;
+pub use limitations::real_time_limitations;
+pub use model_limits::model_limits;
+use plan::stable_fault_names;
+pub use plan::{FaultReport, PartitionLayout, fault_names, partition_layouts};
+pub use plan::{job_streams, percentile, with_sampled_nodes};
+pub use playback::{Playback, StatusChange, inspect, playback};
+pub use profile::CheckerProfile;
+pub use registry::engine_builder::{EncodedObservation, Keys, RecordedObservation, SharedHistory};
+pub use shard::Shard;
+pub use step::ExplanationStep;
+
+/// Options for running a scenario. None of them affects the events of the run.
+#[derive(Clone, Debug, Default)]
+pub struct RunOptions {
+    /// Runs the scenario twice and compares the runs event by event.
+    pub check_determinism: bool,
+    /// Makes the run inconclusive if a fault never fired, because the run then does not test that fault.
+    pub strict: bool,
+    /// Records messages even if the scenario does not request a trace.
+    pub record: bool,
+    /// Records all events, including timers and disk writes.
+    pub record_all: bool,
+    /// Records messages without a limit on their number. Use it only with [`evaluate_into`].
+    pub no_recording_limit: bool,
+    /// Takes metric snapshots at regular intervals, for time series charts.
+    pub time_series: bool,
+    /// Also records the kinds and hashes of the values in the trace.
+    pub record_types: bool,
+    /// Attributes the time of [`Replications`] to their checkers.
+    pub profile: Option<Arc<CheckerProfile>>,
+    /// Shows the prints of third-party code, and lets it start a debugger. It applies only to the first execution.
+    pub terminal: Option<Arc<dyn Terminal>>,
+}
+
+/// Runs a scenario, evaluates its assertions and explains any violations.
+#[must_use]
+pub fn run(scenario: &Scenario, options: RunOptions) -> Run {
+    let mut run = evaluate(scenario, options);
+    diagnose(scenario, &mut run);
+    run
+}
+
+/// Runs a scenario and evaluates its assertions. [`diagnose()`] explains the violations, which takes many more executions.
+#[must_use]
+pub fn evaluate(scenario: &Scenario, options: RunOptions) -> Run {
+    options.evaluate(scenario, None)
+}
+
+/// Like [`evaluate`], but streams the trace to `sink`, so that a full trace has no length limit.
+///
+/// If the run is nondeterministic, the first differing event is not reported, because that requires a trace in memory.
+pub fn evaluate_into(scenario: &Scenario, options: RunOptions, sink: &mut dyn TraceSink) -> Run {
+    if Policy::of(scenario).can_repeat {
+        return options.evaluate(scenario, Some(sink));
+    }
+    // A run that cannot be repeated is recorded in memory, so that its violations can be explained.
+    let run = evaluate(scenario, options);
+    run.trace.iter().for_each(|trace| trace.write_to(sink));
+    run
+}
+
+/// Runs a scenario with no faults other than `causes`, and without explanations.
+#[must_use]
+pub fn run_with_only(scenario: &Scenario, causes: &[Cause]) -> Run {
+    let faults = FaultSelection::Only(causes.to_vec());
+    diagnose::trial(scenario, &Variation { faults, ..Variation::default() }, Probes::default())
+}
+
+/// Evaluates the outcome of a real-time run and explains violations from its full trace.
+///
+/// `steps` is the number of communication steps. It must come from a simulation, because it is defined on a network
+/// where all messages have the same latency.
+#[must_use]
+pub fn evaluate_outcome(
+    scenario: &Scenario,
+    outcome: SimOutcome,
+    panicked: Option<ProtocolPanic>,
+    steps: Option<u32>,
+) -> Run {
+    let faults = describe_faults(scenario, &outcome);
+    let execution = Execution::real_time(scenario, outcome, panicked, steps);
+    let mut run = Run { faults, ..judge(scenario, execution) };
+    diagnose::explain(scenario, &mut run, false);
+    run
+}
+
+impl RunOptions {
+    fn evaluate(&self, scenario: &Scenario, sink: Option<&mut dyn TraceSink>) -> Run {
+        let (variation, recording) =
+            (Variation::default(), self.recording(scenario, sink.is_some()));
+        let trace = recording.map(|it| (it, sink.map(|it| it as _)));
+        let probes = Probes {
+            trace,
+            time_series: self.time_series,
+            recovery_times: true,
+            terminal: self.terminal.clone(),
+            ..Probes::default()
+        };
+        let execution = execute(scenario, &variation, probes);
+        let faults = describe_faults(scenario, &execution.outcome);
+        let run = Run { faults, ..judge(scenario, execution) };
+        self.conclude(scenario, recording, run)
+    }
+
+    fn recording(&self, scenario: &Scenario, has_sink: bool) -> Option<RecordingOptions> {
+        let is_full = self.record_all || !Policy::of(scenario).can_repeat;
+        let (details, limit, is_unlimited) =
+            match if is_full { Level::Full } else { scenario.trace } {
+                Level::Off | Level::Summary if !self.record => return None,
+                Level::Off | Level::Summary | Level::Messages => {
+                    (false, RECORDED_MAX, self.no_recording_limit)
+                }
+                Level::Full => (true, RECORDED_FULL_MAX, has_sink),
+            };
+        Some(RecordingOptions {
+            details,
+            is_typed: self.record_types,
+            limit: if is_unlimited { usize::MAX } else { limit },
+        })
+    }
+
+    /// Completes the verdict with the checks that the options request.
+    fn conclude(
+        &self,
+        scenario: &Scenario,
+        recording: Option<RecordingOptions>,
+        mut run: Run,
+    ) -> Run {
+        if self.check_determinism
+            && Policy::of(scenario).can_repeat
+            && run.hosting_error().is_none()
+        {
+            run.divergence = diagnose::find_divergence(scenario, recording, &run);
+        }
+        if run.divergence.is_some() {
+            run.verdict = Verdict::Nondeterministic;
+        } else if self.strict && run.faults.iter().any(FaultReport::is_vacuous) {
+            run.verdict = run.verdict.max(Verdict::Inconclusive);
+        }
+        run
+    }
+}
+
+/// Independent replications: runs of one scenario with different seeds, which reuse one engine.
+///
+/// Each run is identical to a run on a new engine. It has no explanations, recovery times or fault descriptions.
+pub struct Replications {
+    scenario: Scenario,
+    variation: Variation,
+    executor: Executor,
+    checker_activity: Option<Arc<AtomicUsize>>,
+}
+
+impl Replications {
+    /// Creates a runner that starts with the scenario's seed.
+    #[must_use]
+    pub fn new(scenario: Scenario) -> Replications {
+        Replications::checking(scenario, CheckSelection::All)
+    }
+
+    /// Creates a runner that evaluates only some assertions.
+    pub fn checking(scenario: Scenario, checks: CheckSelection) -> Replications {
+        let variation = Variation { checks, ..Variation::default() };
+        Replications { scenario, variation, executor: Executor::default(), checker_activity: None }
+    }
+
+    /// Returns the scenario with its current seed.
+    #[must_use]
+    pub const fn scenario(&self) -> &Scenario {
+        &self.scenario
+    }
+
+    /// Returns the scenario, so that a search can replace its faults, network and timing.
+    pub const fn scenario_mut(&mut self) -> &mut Scenario {
+        &mut self.scenario
+    }
+
+    /// Switches to another seed. Returns `None` if the topology is random, in which case the scenario must be parsed
+    /// again.
+    #[must_use]
+    pub fn with_seed(mut self, seed: u64) -> Option<Replications> {
+        self.scenario.reseed(seed).then_some(self)
+    }
+
+    /// Runs the scenario with its current seed and evaluates its assertions.
+    pub fn run(&mut self) -> Run {
+        self.run_with(&RunOptions::default())
+    }
+
+    /// Like [`Replications::run`], with additional options.
+    pub fn run_with(&mut self, options: &RunOptions) -> Run {
+        let Replications { scenario, variation, executor, checker_activity } = self;
+        let recording = options.recording(scenario, false);
+        let probes = Probes {
+            time_series: options.time_series,
+            checker_activity: options
+                .profile
+                .as_ref()
+                .map(|it| Arc::clone(checker_activity.get_or_insert_with(|| it.register()))),
+            ..recording.map(Probes::recording).unwrap_or_default()
+        };
+        let run = judge(scenario, executor.execute(scenario, variation, probes));
+        options.conclude(scenario, recording, run)
+    }
+}

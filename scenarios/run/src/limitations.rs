@@ -1,0 +1,124 @@
+//! Finds the features of a scenario that a real-time run does not support.
+
+use engine::sim::{Action, Fault, Trigger};
+use format::overlay::TopologySpec;
+use format::{Assertion, AssertionKind, Scenario};
+use kernel::property::MetricKind;
+
+use super::plan;
+
+/// Returns one message for each feature of the scenario that a real-time run does not support.
+///
+/// `separate_processes` specifies whether each node runs in a separate OS process.
+#[must_use]
+pub fn real_time_limitations(scenario: &Scenario, separate_processes: bool) -> Vec<String> {
+    let mut messages = Vec::new();
+    if scenario.links.is_assumed() {
+        let guarantee = scenario.links.guarantee().name();
+        messages.push(format!(
+            "links: Assumed({guarantee}): messages that the real network loses are not retransmitted"
+        ));
+    }
+    if scenario.network.mtu.is_some() {
+        messages.push(
+            "mtu: it applies to emulated loss, but real datagrams have at most 1200B".to_owned(),
+        );
+    }
+    if scenario.interleaving.is_some() {
+        messages.push("interleaving: the steps are followed only in simulation".to_owned());
+    }
+    // Real-time runs take no metric snapshots.
+    let needs_snapshots = |assertion: &&Assertion| match &assertion.kind {
+        AssertionKind::Metric { window, .. } => window.bounds() != [None, None],
+        AssertionKind::Recovery { .. } => true,
+        _ => false,
+    };
+    for assertion in scenario.expect.iter().filter(needs_snapshots) {
+        let text = &assertion.text;
+        messages
+            .push(format!("`{text}`: metrics over a time window are only available in simulation"));
+    }
+    if !separate_processes {
+        return messages;
+    }
+    let invariants = scenario.protocol.entry.invariants.clone();
+    for assertion in &scenario.expect {
+        if let AssertionKind::Always { property } = &assertion.kind
+            && invariants.contains(&property.as_str())
+        {
+            let text = &assertion.text;
+            messages.push(format!(
+                "`{text}`: invariants over the states of all nodes cannot be checked across processes"
+            ));
+        }
+    }
+    let metrics = scenario.port_metrics();
+    let is_gauge = |name: &str| {
+        let mut gauges = metrics.iter().filter(|metric| metric.kind == MetricKind::Gauge);
+        gauges.any(|metric| metric.name == name)
+    };
+    for assertion in &scenario.expect {
+        if assertion.kind.metric().is_some_and(is_gauge) {
+            let text = &assertion.text;
+            messages.push(format!("`{text}`: gauges are not collected from separate processes"));
+        }
+    }
+    let network = &scenario.network;
+    let mut overrides = network.overrides.iter().map(|between| &between.changes);
+    let has_queues = network.bandwidth.is_some() || overrides.any(|it| it.bandwidth.is_some());
+    if has_queues && scenario.topology == TopologySpec::Bus {
+        messages.push(
+            "bandwidth on a bus: each process has its own queue instead of a shared one".to_owned(),
+        );
+    }
+    let faults = plan::plan_faults(scenario).list;
+    let mut reported: Vec<u32> = Vec::new();
+    for (index, fault) in scenario.faults.iter().enumerate() {
+        if fault.kind.target_mark().is_some() {
+            reported.extend(u32::try_from(index));
+            messages.push(format!(
+                "faults[{}]: each process sees only its own marks, so the fault targets every node that has ever emitted the mark",
+                fault.index
+            ));
+        }
+    }
+    for fault in &faults {
+        if has_remote_target(fault) && !reported.contains(&fault.number) {
+            reported.push(fault.number);
+            messages.push(format!(
+                "faults[{}]: the fault fires only in the process where its trigger occurs",
+                scenario.faults[fault.number as usize].index
+            ));
+        }
+    }
+    let has_action =
+        |predicate: fn(&Action) -> bool| faults.iter().any(|fault| predicate(&fault.action));
+    if has_action(|action| matches!(action, Action::Crash { loses, .. } if !loses.is_empty())) {
+        messages.push(
+            "`loses`: a crash cannot take back datagrams that are on their way to another process"
+                .to_owned(),
+        );
+    }
+    let has_crashes = has_action(|action| matches!(action, Action::Crash { .. }));
+    let has_partitions = has_action(|action| matches!(action, Action::Partition { .. }));
+    if has_crashes && has_partitions && scenario.links.is_assumed() {
+        messages.push(
+            "messages held until a partition heals are lost if their sender crashes".to_owned(),
+        );
+    }
+    messages
+}
+
+/// Returns whether the fault can target a node other than the one where its trigger occurs.
+fn has_remote_target(fault: &Fault) -> bool {
+    let trigger_node = match &fault.trigger {
+        Trigger::Start | Trigger::At(_) => return false,
+        Trigger::AfterSends(node, _)
+        | Trigger::AfterWrites(node, _)
+        | Trigger::AfterEffects(node, _) => Some(*node),
+        Trigger::AfterReceives { node, .. } | Trigger::OnMark { node, .. } => *node,
+    };
+    trigger_node.is_none()
+        || matches!(fault.action, Action::Partition { .. })
+        || trigger_node != fault.action.target()
+}

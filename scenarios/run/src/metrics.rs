@@ -1,0 +1,478 @@
+//! The metrics of a run.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+use engine::sim::{Counters, GaugeStats, MarkCount, MetricsSnapshot, SimOutcome, StopReason};
+use format::{MetricExpr, Statistic};
+use kernel::histogram::Histogram;
+use kernel::id::NodeId;
+use kernel::property::{
+    self, CheckResult, MeasuredValue, Measurement, Metric, MetricUnit, Moment, Totals, Windowing,
+};
+use kernel::protocol_spec::LabeledValues;
+use kernel::time::{SimDuration, SimTime};
+use registry::metrics::{
+    BUILTIN_METRICS, Background, EngineTotals, MESSAGES_PER_REQUEST, MetricValue, counted_mark,
+};
+
+/// Returns the reason why a run has no value for a metric.
+pub(crate) fn missing_value_reason(name: &str) -> &'static str {
+    match name {
+        MESSAGES_PER_REQUEST => {
+            "nothing to measure: there was no request, the run sent fewer messages than without its workload, or the background traffic is unknown because the run is in real time or a fault depends on the workload"
+        }
+        "steps" => "not measured in a run of this size",
+        "rounds" => {
+            "nothing to measure: no message was delivered, or steps are not counted in a run of this size"
+        }
+        _ => "nothing to measure in this run",
+    }
+}
+
+/// Returns the standard summary statistics of a histogram, each with its name. Durations are in nanoseconds. If the
+/// histogram is empty, every statistic except `count` is `None`.
+#[must_use]
+pub fn statistics(histogram: &Histogram) -> [(&'static str, Option<u64>); 7] {
+    let nanos = |statistic| histogram_statistic(histogram, statistic).map(SimDuration::as_nanos);
+    [
+        ("count", Some(histogram.count())),
+        ("mean", nanos(Statistic::Mean)),
+        ("min", nanos(Statistic::Min)),
+        ("max", nanos(Statistic::Max)),
+        ("p50", nanos(Statistic::Percentile(500))),
+        ("p90", nanos(Statistic::Percentile(900))),
+        ("p99", nanos(Statistic::Percentile(990))),
+    ]
+}
+
+fn histogram_statistic(histogram: &Histogram, statistic: Statistic) -> Option<SimDuration> {
+    match statistic {
+        Statistic::Mean => histogram.mean(),
+        Statistic::Min => histogram.min(),
+        Statistic::Max => histogram.max(),
+        Statistic::Percentile(thousandths) => histogram.percentile(thousandths),
+    }
+}
+
+/// The statistics available for a gauge.
+pub const GAUGE_STATISTICS: [(&str, Statistic); 3] =
+    [("min", Statistic::Min), ("mean", Statistic::Mean), ("max", Statistic::Max)];
+
+/// Returns a statistic of a gauge, or `None` if it has no samples or `statistic` is a percentile.
+pub fn gauge_statistic(gauge: &GaugeStats, statistic: Statistic) -> Option<MetricValue> {
+    match statistic {
+        Statistic::Min => (gauge.min <= gauge.max).then_some(gauge.min.into()),
+        Statistic::Max => (gauge.min <= gauge.max).then_some(gauge.max.into()),
+        Statistic::Mean => {
+            // Shift both values by the same amount so that they fit in 64 bits.
+            let bits = 128 - (gauge.area | gauge.time).leading_zeros();
+            let shift = bits.saturating_sub(64);
+            let scale_down = |number: u128| u64::try_from(number >> shift).unwrap_or(u64::MAX);
+            MetricValue::ratio(scale_down(gauge.area), scale_down(gauge.time))
+        }
+        Statistic::Percentile(_) => None,
+    }
+}
+
+/// Subtracts `earlier` from `quantity`, so that `quantity` covers only what was measured after `earlier`.
+fn subtract(quantity: &mut MeasuredValue, earlier: &MeasuredValue) {
+    match (quantity, earlier) {
+        (MeasuredValue::Count(count), MeasuredValue::Count(before)) => {
+            *count = count.saturating_sub(*before)
+        }
+        (MeasuredValue::CountPerPair(pairs), MeasuredValue::CountPerPair(before)) => {
+            for (pair, count) in before {
+                *pairs.entry(*pair).or_default() -= count;
+            }
+            pairs.retain(|_, count| *count > 0);
+        }
+        (MeasuredValue::Durations(histogram), MeasuredValue::Durations(before)) => {
+            *histogram = histogram.since(before)
+        }
+        (
+            MeasuredValue::Ratio { numerator, denominator },
+            MeasuredValue::Ratio { numerator: earlier_numerator, denominator: earlier_denominator },
+        ) => {
+            *numerator = numerator.saturating_sub(*earlier_numerator);
+            *denominator = denominator.saturating_sub(*earlier_denominator);
+        }
+        _ => (),
+    }
+}
+
+/// The [`Totals`] of each metric that has a table of operations, with the start of each window.
+pub(crate) type Tables = Vec<(&'static str, Vec<(SimTime, Totals)>)>;
+
+/// Separates the values of the metrics from their tables of operations.
+pub(crate) fn split_tables(
+    measurements: impl IntoIterator<Item = Measurement>,
+) -> (Vec<Measurement>, Tables) {
+    let (mut values, mut tables) = (Vec::new(), Vec::new());
+    for measurement in measurements {
+        match measurement.value {
+            MeasuredValue::Windows(windows) => tables.push((measurement.name, windows)),
+            _ => values.push(measurement),
+        }
+    }
+    (values, tables)
+}
+
+/// Returns the measurements of all observers at the end of a run.
+pub(crate) fn final_measurements(outcome: &SimOutcome) -> impl Iterator<Item = Measurement> {
+    outcome.verdicts.iter().flat_map(|verdict| match &verdict.result {
+        CheckResult::Measured(measurements) => measurements.clone(),
+        _ => Vec::new(),
+    })
+}
+
+/// The metrics of one run.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Metrics {
+    /// The engine's counters.
+    pub counters: Counters,
+    /// Latency of the last delivery in message delays. `None` if the latency was not computed, because it was not
+    /// requested or the run was too large.
+    pub steps: Option<u32>,
+    /// The messages that the protocol sends without its workload. `None` if they are unknown, or need a second run that was not requested.
+    pub background: Option<Background>,
+    /// Whether the memory limit ended the run, its continuation or a second run that a metric needs.
+    pub is_memory_limited: bool,
+    /// Number of events, as numbered in the trace.
+    pub events: u64,
+    /// Virtual time at the end of the run, in nanoseconds.
+    pub virtual_time_ns: u64,
+    /// Number of messages still in flight.
+    pub in_flight: u64,
+    /// Number of nodes.
+    pub nodes: u32,
+    /// The metrics available at the port.
+    pub port_metrics: Vec<Metric>,
+    /// The requested measurements from the port.
+    pub measurements: Vec<Measurement>,
+    /// The operations behind the ratios and latencies. Empty in charts over time, which go by the ends of the operations.
+    pub operations: Vec<(&'static str, Totals)>,
+    /// The gauges that nodes reported, if any gauge was requested.
+    pub gauges: Vec<(&'static str, GaugeStats)>,
+    /// The emitted marks, by name. In a time window, only `count` is limited to the window.
+    pub marks: BTreeMap<&'static str, MarkCount>,
+}
+
+impl Metrics {
+    /// Returns the metrics of `outcome`, given the metrics available at its port.
+    #[must_use]
+    pub fn from_outcome(
+        outcome: &SimOutcome,
+        nodes: u32,
+        steps: Option<u32>,
+        port_metrics: Vec<Metric>,
+    ) -> Metrics {
+        Metrics {
+            nodes,
+            port_metrics,
+            measurements: split_tables(final_measurements(outcome)).0,
+            operations: Vec::new(),
+            counters: outcome.counters.clone(),
+            steps,
+            background: match (outcome.stop_reason, &outcome.counters) {
+                (_, counters @ Counters { requests: 0, .. }) => Some(Background::of(counters)),
+                // Periodic messages need timers, or else they never end.
+                (StopReason::Quiescent, Counters { timers: 0, .. }) => Some(Background::default()),
+                _ => None,
+            },
+            is_memory_limited: outcome.stop_reason == StopReason::Memory,
+            events: outcome.events,
+            virtual_time_ns: outcome.end_time.as_nanos(),
+            in_flight: outcome.in_flight,
+            gauges: outcome.gauges.clone(),
+            marks: outcome.marks.clone(),
+        }
+    }
+
+    /// Returns the metrics of a run in progress, from a snapshot.
+    pub(crate) fn from_snapshot(
+        snapshot: MetricsSnapshot,
+        nodes: u32,
+        port_metrics: Vec<Metric>,
+    ) -> Metrics {
+        Metrics {
+            counters: snapshot.counters,
+            background: None,
+            steps: None,
+            is_memory_limited: false,
+            events: snapshot.events,
+            virtual_time_ns: snapshot.at.as_nanos(),
+            in_flight: snapshot.in_flight,
+            nodes,
+            port_metrics,
+            measurements: split_tables(snapshot.measurements).0,
+            operations: Vec::new(),
+            gauges: snapshot.gauges,
+            marks: snapshot.marks,
+        }
+    }
+
+    /// Returns the metrics accumulated since the snapshot `earlier`; see [`Windowing`]. Gauges are unchanged.
+    pub(crate) fn since(mut self, earlier: &Metrics) -> Metrics {
+        self.counters.subtract(&earlier.counters);
+        for (name, mark) in &mut self.marks {
+            mark.count -= earlier.marks.get(name).map_or(0, |before| before.count);
+        }
+        self.events -= earlier.events;
+        self.virtual_time_ns -= earlier.virtual_time_ns;
+        for measure in &mut self.measurements {
+            let metric = self.port_metrics.iter().find(|it| it.name == measure.name);
+            let before = earlier.measurements.iter().find(|it| it.name == measure.name);
+            if let Some((metric, before)) =
+                metric.zip(before).filter(|it| it.0.windowing == Windowing::Delta)
+            {
+                subtract(&mut measure.value, &before.value);
+                // A delivery can be expected in one interval and happen in the next.
+                if let MeasuredValue::Ratio { numerator, denominator } = &mut measure.value
+                    && matches!(metric.unit, MetricUnit::Fraction)
+                {
+                    *numerator = (*numerator).min(*denominator);
+                }
+            }
+        }
+        self
+    }
+
+    /// Replaces each ratio and latency with that of the operations that started within `starts`.
+    pub(crate) fn with_operations(mut self, tables: &Tables, starts: Range<SimTime>) -> Metrics {
+        for (name, windows) in tables {
+            let totals =
+                Totals::sum(windows.iter().filter(|it| starts.contains(&it.0)).map(|it| &it.1));
+            let (numerator, denominator) = totals.current_ratio();
+            match self.measurements.iter_mut().find(|it| it.name == *name).map(|it| &mut it.value) {
+                Some(MeasuredValue::Durations(durations)) => {
+                    durations.clone_from(&totals.durations)
+                }
+                Some(ratio) => *ratio = MeasuredValue::Ratio { numerator, denominator },
+                None => self.measurements.extend(Measurement::ratio(name, numerator, denominator)),
+            }
+            self.operations.push((name, totals));
+        }
+        self
+    }
+
+    fn engine_totals(&self) -> EngineTotals<'_> {
+        let Metrics {
+            ref counters,
+            steps,
+            background,
+            events,
+            virtual_time_ns,
+            in_flight,
+            nodes,
+            ..
+        } = *self;
+        EngineTotals { counters, steps, background, events, virtual_time_ns, in_flight, nodes }
+    }
+
+    /// Returns the value of the port metric `name`.
+    fn measured_value(&self, name: &str) -> Option<MetricValue> {
+        let measurement = self.measurements.iter().find(|measure| measure.name == name)?;
+        match &measurement.value {
+            MeasuredValue::Count(count) => Some((*count).into()),
+            MeasuredValue::CountPerPair(pairs) => Some(pairs.values().sum::<u64>().into()),
+            MeasuredValue::Ratio { numerator, denominator } => {
+                MetricValue::ratio(*numerator, *denominator)
+            }
+            MeasuredValue::Durations(_) | MeasuredValue::Windows(_) => None,
+        }
+    }
+
+    /// Returns the histogram of each requested sampled metric, with the name that the metric has in JSON output.
+    pub fn histograms(&self) -> impl Iterator<Item = (String, &Histogram)> {
+        self.measurements.iter().filter_map(|measure| match &measure.value {
+            MeasuredValue::Durations(histogram) => {
+                Some((format!("{}_ns", measure.name), histogram))
+            }
+            _ => None,
+        })
+    }
+
+    /// Returns the metrics that are counted per pair of nodes.
+    pub fn pair_counts(
+        &self,
+    ) -> impl Iterator<Item = (&'static str, &BTreeMap<(NodeId, NodeId), u64>)> {
+        self.measurements.iter().filter_map(|measure| match &measure.value {
+            MeasuredValue::CountPerPair(pairs) => Some((measure.name, pairs)),
+            _ => None,
+        })
+    }
+
+    /// Returns the start and end of the longest duration that was recorded for the metric `name`.
+    pub(crate) fn slowest_sample(&self, name: &str) -> Option<(SimTime, Moment)> {
+        match &self.measurements.iter().find(|item| item.name == name)?.value {
+            MeasuredValue::Durations(histogram) => histogram.slowest(),
+            _ => None,
+        }
+    }
+
+    /// Returns the time at which the gauge `name` started rising toward its maximum, and the moment at which it first
+    /// reached that maximum.
+    pub(crate) fn gauge_peak(&self, name: &str) -> Option<(SimTime, Moment)> {
+        let (_, gauge) = self.gauges.iter().find(|(entry, _)| *entry == name)?;
+        gauge.peak
+    }
+
+    /// Returns a statistic of a metric's samples, or `None` if there are none. Durations are in nanoseconds.
+    #[must_use]
+    pub fn statistic(&self, name: &str, statistic: Statistic) -> Option<MetricValue> {
+        if let Some((_, gauge)) = self.gauges.iter().find(|(entry, _)| *entry == name) {
+            return gauge_statistic(gauge, statistic);
+        }
+        let measurement = self.measurements.iter().find(|measure| measure.name == name)?;
+        let MeasuredValue::Durations(histogram) = &measurement.value else {
+            return None;
+        };
+        histogram_statistic(histogram, statistic).map(|time| time.as_nanos().into())
+    }
+
+    /// Returns the value of the metric `name`, or `None` if it is unknown. Durations are in nanoseconds.
+    #[must_use]
+    pub fn get(&self, name: &str) -> Option<MetricValue> {
+        if let Some(entry) = BUILTIN_METRICS.iter().find(|entry| entry.name == name) {
+            return (entry.extract)(&self.engine_totals());
+        }
+        if let Some(mark) = counted_mark(name) {
+            return Some(self.marks.get(mark).map_or(0, |mark| mark.count).into());
+        }
+        let messages_per = |count| match self.measured_value(count)? {
+            MetricValue::Integer(count) => MetricValue::ratio(self.counters.messages, count),
+            MetricValue::Ratio(..) => None,
+        };
+        self.measured_value(name).or_else(|| match name {
+            "deliveries" => Some(self.counters.indications.into()),
+            // For a protocol without explicit rounds, each communication step counts as a round, as in textbooks.
+            "rounds" => self.steps.map(|steps| u64::from(steps).into()),
+            "messages_per_entry" => messages_per("entries"),
+            "messages_per_operation" => messages_per("operations"),
+            _ => None,
+        })
+    }
+
+    /// Returns whether a metric is a current level, which can fall as well as rise.
+    pub(crate) fn is_level(&self, metric: &str) -> bool {
+        self.port_metrics.iter().any(|it| it.name == metric && it.windowing == Windowing::LastValue)
+    }
+
+    /// Returns the operations behind a ratio or latency.
+    pub(crate) fn totals(&self, metric: &str) -> Option<&Totals> {
+        self.operations.iter().find(|it| it.0 == metric).map(|it| &it.1)
+    }
+
+    /// Returns the number of failed or unfinished operations that the value of an expression leaves out.
+    pub fn omitted_operations(&self, expr: &MetricExpr) -> u64 {
+        let totals = self.totals(&expr.metric).filter(|it| it.provisional.is_none());
+        totals.map_or(0, |it| it.failed + it.open + it.abandoned.count())
+    }
+
+    /// Returns the number of unfinished operations, and the lowest and the highest value that their outcomes can give an
+    /// expression. Any of them may also fail and leave no sample. Returns `None` if there are no such operations.
+    pub(crate) fn unfinished_range(&self, expr: &MetricExpr) -> Option<(u64, [f64; 2])> {
+        let totals = self.totals(&expr.metric)?;
+        let count = Some(totals.open + totals.abandoned.count()).filter(|it| *it > 0)?;
+        let Some(statistic) = expr.statistic else {
+            let (numerator, denominator) = totals.ratio;
+            let is_fraction = self
+                .port_metrics
+                .iter()
+                .any(|it| it.name == expr.metric && it.unit == MetricUnit::Fraction);
+            let [low, high] = [0, count]
+                .map(|it| MetricValue::Ratio(numerator + it, denominator + count).to_f64());
+            return Some((count, [low, if is_fraction { high } else { f64::MAX }]));
+        };
+        let with_open = |duration| {
+            let mut open = Histogram::new();
+            let end = Moment { at: SimTime::ZERO.after(duration), event: 0 };
+            (0..totals.open).for_each(|_| open.add(SimTime::ZERO, end));
+            totals.durations.merged(&open)
+        };
+        let [shortest, longest] =
+            [totals.min_open.unwrap_or_default(), SimDuration::MAX].map(with_open);
+        // A client that has crashed no longer waits, so its operations do not get any older.
+        let outcomes = [&totals.durations, &shortest, &longest, &longest.merged(&totals.abandoned)];
+        let values = outcomes.map(|it| histogram_statistic(it, statistic));
+        let values = values.iter().flatten().map(|it| MetricValue::from(it.as_nanos()).to_f64());
+        Some((count, [values.clone().fold(f64::MAX, f64::min), values.fold(0.0, f64::max)]))
+    }
+
+    /// Returns the value of the metric that an assertion refers to.
+    #[must_use]
+    pub fn evaluate(&self, expr: &MetricExpr) -> Option<MetricValue> {
+        match (expr.statistic, &expr.kind) {
+            (Some(statistic), _) => self.statistic(&expr.metric, statistic),
+            (None, Some(kind)) => self.value_for_kind(&expr.metric, kind),
+            (None, None) => self.get(&expr.metric),
+        }
+    }
+
+    /// Returns the value of the metric `name`, counting only messages of the given `kind`. Returns `None` if the metric
+    /// is not a sum over messages.
+    #[must_use]
+    pub fn value_for_kind(&self, name: &str, kind: &str) -> Option<MetricValue> {
+        let entry = BUILTIN_METRICS.iter().find(|entry| entry.name == name)?;
+        Some(entry.extract_for_kind?(self.counters.kinds.get(kind)).into())
+    }
+
+    /// Returns all values by column name, in a fixed order: scalar metrics first, then the statistics of sampled
+    /// metrics, such as `delivery_latency_ns.p99`.
+    #[must_use]
+    pub fn columns(&self) -> Vec<(String, Option<MetricValue>)> {
+        let scalars = self.scalars().into_iter();
+        let scalars = scalars.map(|(name, value)| (name.to_owned(), value));
+        let sampled = self.histograms().flat_map(|(name, histogram)| {
+            statistics(histogram)
+                .map(|(statistic, ns)| (format!("{name}.{statistic}"), ns.map(MetricValue::from)))
+        });
+        let gauges = self.gauges.iter().flat_map(|(name, gauge)| {
+            GAUGE_STATISTICS
+                .map(|(word, item)| (format!("{name}.{word}"), gauge_statistic(gauge, item)))
+        });
+        scalars.chain(sampled).chain(gauges).collect()
+    }
+
+    /// Returns the scalar metrics in a fixed order, with the names that they have in JSON output. `None` is serialized
+    /// as null.
+    #[must_use]
+    pub fn scalars(&self) -> Vec<(&'static str, Option<MetricValue>)> {
+        let json = |name| match name {
+            "virtual_time" => "virtual_time_ns",
+            name => name,
+        };
+        let builtin_values = BUILTIN_METRICS
+            .iter()
+            .map(|entry| (json(entry.name), (entry.extract)(&self.engine_totals())));
+        let numbers = self.port_metrics.iter();
+        let numbers = numbers.filter(|metric| metric.kind == property::MetricKind::Number);
+        builtin_values
+            .chain(numbers.map(|metric| (metric.name, self.get(metric.name))))
+            .chain([("pending_max", Some(self.counters.peak_pending.into()))])
+            .collect()
+    }
+}
+
+impl LabeledValues for Metrics {
+    fn seconds(&self) -> f64 {
+        MetricValue::Integer(self.virtual_time_ns).to_f64() / 1e9
+    }
+
+    fn started(&self, metric: &str, label: &str) -> Option<f64> {
+        let totals = self.totals(&format!("{metric}({label})"))?;
+        Some(MetricValue::Integer(totals.ratio.1 + totals.open + totals.abandoned.count()).to_f64())
+    }
+
+    fn value(&self, metric: &str, label: &str) -> Option<f64> {
+        self.get(&format!("{metric}({label})")).map(MetricValue::to_f64)
+    }
+
+    fn percentile(&self, metric: &str, label: &str, permille: u16) -> Option<SimDuration> {
+        match self.statistic(&format!("{metric}({label})"), Statistic::Percentile(permille))? {
+            MetricValue::Integer(nanos) => Some(SimDuration::from_nanos(nanos)),
+            _ => None,
+        }
+    }
+}

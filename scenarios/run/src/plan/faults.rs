@@ -1,0 +1,630 @@
+//! Translates the faults of a scenario into simulator faults, resolving node sets and sampling random parameters.
+
+use std::cell::OnceCell;
+use std::collections::BTreeMap;
+
+use engine::sim::{self, Action, DiskFault, NetworkPartition, NodeBitSet};
+use format::{
+    BehaviorSpec, DiskAfterCrash, Drift, FaultDuration, FaultKind, FaultSpec, FileDamage,
+    LostReceivers, NodeSet, Repetition, ResumeOrder, Scenario, Skew, TriggerEvent, TriggerSpec,
+};
+use kernel::env::FileCorruption;
+use kernel::id::NodeId;
+use kernel::random::{Delay, DrawKey, Draws, Purpose, Sampler};
+use kernel::time::SimDuration;
+use links::byzantine;
+
+use super::identity::fault_stream;
+use super::to_u32;
+
+/// All node faults and partitions of a run.
+#[derive(Debug, Default)]
+pub(crate) struct PlannedFaults {
+    /// The faults that the engine injects.
+    pub(crate) list: Vec<sim::Fault>,
+    /// The behaviors of each node that becomes Byzantine. `Action::Byzantine` enables a behavior by its index in the
+    /// node's list.
+    pub(crate) behaviors: BTreeMap<NodeId, Vec<byzantine::ByzantineBehavior>>,
+}
+
+/// Translates the faults of a scenario.
+pub(crate) fn plan_faults(scenario: &Scenario) -> PlannedFaults {
+    let mut all = PlannedFaults::default();
+    for index in 0..scenario.faults.len() {
+        FaultPlanner::new(scenario, index).plan(&mut all);
+    }
+    all
+}
+
+/// Returns the kind of the fault at `index`, with each random node set replaced by the nodes that the seed selects.
+pub fn with_sampled_nodes(scenario: &Scenario, index: usize) -> FaultKind {
+    FaultPlanner::new(scenario, index).with_sampled_nodes()
+}
+
+struct FaultPlanner<'a> {
+    scenario: &'a Scenario,
+    fault: &'a FaultSpec,
+    number: u32,
+    /// The key of this fault's draws. Most faults make none.
+    key: OnceCell<u64>,
+}
+
+impl<'a> FaultPlanner<'a> {
+    fn new(scenario: &'a Scenario, index: usize) -> Self {
+        let (fault, number) = (&scenario.faults[index], to_u32(index));
+        FaultPlanner { scenario, fault, number, key: OnceCell::new() }
+    }
+
+    fn draws(&self, purpose: Purpose, entity: u64) -> Draws {
+        let key = self.key.get_or_init(|| fault_stream(self.scenario, self.number as usize).key());
+        DrawKey::new(self.scenario.seed, purpose).at(entity, *key)
+    }
+
+    fn with_sampled_nodes(&self) -> FaultKind {
+        let (mut kind, mut position) = (self.fault.kind.clone(), 0);
+        kind.retain_nodes(&mut |_, set| {
+            if set.is_random() {
+                let draws = || self.draws(Purpose::Selection, position);
+                let nodes = set.resolve(self.scenario.nodes, draws);
+                *set = NodeSet::List(nodes.into_iter().map(|it| it.0).collect());
+            }
+            position += 1;
+            true
+        });
+        kind
+    }
+
+    /// Returns the members of a set that faults can affect.
+    fn resolve(&self, set: &NodeSet) -> Vec<NodeId> {
+        let mut nodes = set.resolve(self.scenario.nodes, || {
+            unreachable!("the random sets should have been sampled")
+        });
+        nodes.retain(|node| Some(*node) != self.scenario.protocol.roles.fault_exempt);
+        nodes
+    }
+
+    fn plan(&self, all: &mut PlannedFaults) {
+        let (list, nodes) = (&mut all.list, self.scenario.nodes);
+        let bit_set = |set| -> NodeBitSet { self.resolve(set).into_iter().collect() };
+        match &self.with_sampled_nodes() {
+            FaultKind::Crash { node, disk, loses } => {
+                let disk_lost = *disk == DiskAfterCrash::Lost;
+                let loses = loses.0.as_ref().map(bit_set).unwrap_or_default();
+                self.add_to_nodes(node, list, |node| Action::Crash {
+                    node,
+                    disk_lost,
+                    loses: loses.clone(),
+                });
+            }
+            FaultKind::Leave { node } => self.add_to_nodes(node, list, Action::Leave),
+            FaultKind::Join { node } => self.add_to_nodes(node, list, Action::Join),
+            FaultKind::Churn { node, .. } => {
+                for node in self.resolve(node) {
+                    self.add_churn(node, list);
+                }
+            }
+            FaultKind::Pause { node, resume_order } => {
+                let timers_first = *resume_order == ResumeOrder::TimersFirst;
+                self.add_to_nodes(node, list, |node| Action::Pause { node, timers_first });
+            }
+            FaultKind::Slow { node, processing } => self.add_to_nodes(node, list, |node| {
+                let processing = sampler(processing);
+                Action::Slow { node, processing }
+            }),
+            FaultKind::Kill { node } => self.add_to_nodes(node, list, Action::Kill),
+            FaultKind::CorruptFile { node, path, damage } => {
+                self.add_to_nodes(node, list, |node| {
+                    Action::CorruptFile(
+                        node,
+                        FileCorruption {
+                            path: path.clone(),
+                            truncates: *damage == FileDamage::Truncate,
+                        },
+                    )
+                })
+            }
+            FaultKind::BrownOut { node, factor } => {
+                #[expect(
+                    clippy::cast_possible_truncation,
+                    clippy::cast_sign_loss,
+                    reason = "the factor is between 1 and 1000"
+                )]
+                let permille = (factor * 1_000.0).round() as u32;
+                self.add_to_nodes(node, list, |node| Action::BrownOut { node, permille });
+            }
+            FaultKind::Omission { node, send, receive } => {
+                self.add_to_nodes(node, list, |node| Action::Omit {
+                    node,
+                    send: *send,
+                    receive: *receive,
+                });
+            }
+            FaultKind::Byzantine { node, behavior } => {
+                for node in self.resolve(node) {
+                    for behavior in behavior {
+                        let node_behaviors = all.behaviors.entry(node).or_default();
+                        let action = self.byzantine_action(node, behavior, node_behaviors);
+                        self.add(self.trigger(Some(node)), action, list);
+                    }
+                }
+            }
+            FaultKind::Degrade { from, to, loss, delay } => {
+                let degradation = sim::Degradation {
+                    to: bit_set(to),
+                    loss: *loss,
+                    delay: delay.as_ref().map(sampler),
+                    is_temporary: self.fault.end != FaultDuration::Forever
+                        && self
+                            .fault
+                            .repetition
+                            .is_none_or(|it| it.until.is_some() || it.count.is_some()),
+                };
+                self.add_to_nodes(from, list, |node| Action::Degrade {
+                    node,
+                    degradation: degradation.clone(),
+                });
+            }
+            FaultKind::Eavesdrop { from, to } => {
+                let to = bit_set(to);
+                self.add_to_nodes(from, list, |node| Action::Eavesdrop { node, to: to.clone() });
+            }
+            FaultKind::SlowDisk { node, latency } => {
+                self.add_to_disks(node, list, &DiskFault::Slow(sampler(latency)));
+            }
+            FaultKind::LostWrites { node, writes } => {
+                let count = u32::try_from(*writes).unwrap_or(u32::MAX);
+                self.add_to_disks(node, list, &DiskFault::LosesWrites(count));
+            }
+            FaultKind::TornWrite { node } => self.add_to_disks(node, list, &DiskFault::TornWrite),
+            FaultKind::FullDisk { node, capacity } => {
+                self.add_to_disks(node, list, &DiskFault::Full(capacity.0));
+            }
+            FaultKind::FailingDisk { node, p } => {
+                self.add_to_disks(node, list, &DiskFault::Fails(*p));
+            }
+            FaultKind::Skew { node, offset } => self.add_to_nodes(node, list, |node| {
+                let offset = match offset {
+                    Skew::By(offset) => offset.as_nanos(),
+                    Skew::Within(width) => self.sample_within(node, width.as_nanos().min(1 << 61)),
+                };
+                Action::ClockSkew { node, offset }
+            }),
+            FaultKind::Drift { node, rate } => self.add_to_nodes(node, list, |node| {
+                let ppm = match rate {
+                    Drift::Ppm(ppm) => i64::from(*ppm),
+                    Drift::Within(width) => self.sample_within(node, u64::from(*width)),
+                };
+                Action::ClockDrift { node, ppm }
+            }),
+            FaultKind::Step { node, by } => {
+                let step = by.as_nanos();
+                self.add_to_nodes(node, list, |node| Action::ClockStep { node, step });
+            }
+            FaultKind::Partition { groups } => {
+                let mut group_by_node = vec![u32::MAX; nodes as usize];
+                for (group, members) in (0_u32..).zip(groups) {
+                    for node in self.resolve(members) {
+                        group_by_node[node.index()] = group;
+                    }
+                }
+                self.add_partition(NetworkPartition::Groups(group_by_node), list);
+            }
+            FaultKind::OneWay { from, to } => {
+                let partition = NetworkPartition::OneWay(bit_set(from), bit_set(to));
+                self.add_partition(partition, list);
+            }
+            FaultKind::Bridge { node } => {
+                let half = (self.scenario.faultable_nodes() - 1) / 2;
+                let rank = |other: u32| other - u32::from(other > node.0);
+                let side = |other: u32| match other {
+                    other if other == node.0 => u32::MAX,
+                    other => u32::from(rank(other) >= half),
+                };
+                let partition = NetworkPartition::Groups((0..nodes).map(side).collect());
+                self.add_partition(partition, list);
+            }
+            FaultKind::MajorityRing {} => {
+                let partition =
+                    NetworkPartition::MajorityRing((0..self.scenario.faultable_nodes()).collect());
+                self.add_partition(partition, list);
+            }
+            FaultKind::Isolate { node } => {
+                self.add_partition(NetworkPartition::Isolated(bit_set(node)), list);
+            }
+            FaultKind::Chaos { .. } => {}
+        }
+    }
+
+    /// Adds an action for each target node.
+    fn add_to_nodes(
+        &self,
+        nodes: &NodeSet,
+        list: &mut Vec<sim::Fault>,
+        action: impl Fn(NodeId) -> Action,
+    ) {
+        if let NodeSet::Marked(mark) = nodes {
+            let action = Action::targeting(mark, action(NodeId(0)));
+            return self.add(self.trigger(None), action, list);
+        }
+        for node in self.resolve(nodes) {
+            self.add(self.trigger(Some(node)), action(node), list);
+        }
+    }
+
+    fn add_to_disks(&self, nodes: &NodeSet, list: &mut Vec<sim::Fault>, kind: &DiskFault) {
+        self.add_to_nodes(nodes, list, |node| Action::Disk { node, kind: kind.clone() });
+    }
+
+    fn add_partition(&self, partition: NetworkPartition, list: &mut Vec<sim::Fault>) {
+        let (mut flap, mut duration) = (None, self.fault.end);
+        if let (Some(Repetition { every, until, count }), FaultDuration::For(down)) =
+            (self.fault.repetition, duration)
+        {
+            let up = SimDuration::from_nanos(every.as_nanos() - down.as_nanos());
+            let length = count.map(|it| every.saturating_mul(it - 1).saturating_add(down));
+            flap = Some((down, up));
+            let (start, is_timed) = match self.trigger(None) {
+                sim::Trigger::At(at) => (at, true),
+                _ => (SimDuration::ZERO, false),
+            };
+            let end = until.into_iter().chain(length.map(|it| start.saturating_add(it))).min();
+            duration = match (end, until, length) {
+                // As in `add`, a series that outlasts the run extends no deadline.
+                (Some(end), ..) if end > self.scenario.stop.at => FaultDuration::Recurring(
+                    SimDuration::from_nanos(end.as_nanos().saturating_sub(start.as_nanos())),
+                ),
+                (Some(end), Some(_), _) if is_timed => FaultDuration::Until(end),
+                (_, Some(until), _) => FaultDuration::Until(until),
+                (_, None, length) => length.map_or(FaultDuration::Forever, FaultDuration::For),
+            };
+        }
+        let partition = match self.scenario.protocol.roles.fault_exempt {
+            Some(node) => NetworkPartition::Except(node, Box::new(partition)),
+            None => partition,
+        };
+        let mut action = Action::Partition { partition, flap };
+        if let Some(mark) = self.fault.kind.target_mark() {
+            action = Action::targeting(&mark, action);
+        }
+        list.push(sim::Fault {
+            number: self.number,
+            trigger: self.trigger(None),
+            action,
+            duration,
+        });
+    }
+
+    /// Adds a fault. A repeating fault is added once per period.
+    fn add(&self, trigger: sim::Trigger, action: Action, list: &mut Vec<sim::Fault>) {
+        let (number, end) = (self.number, self.fault.end);
+        let Some(Repetition { every, until, count }) = self.fault.repetition else {
+            return list.push(sim::Fault { number, trigger, action, duration: end });
+        };
+        let first = if let sim::Trigger::At(at) = trigger { at } else { SimDuration::ZERO };
+        let last = until
+            .into_iter()
+            .chain(count.map(|it| first.saturating_add(every.saturating_mul(it))))
+            .min();
+        let length = if let FaultDuration::For(length) = end { length } else { SimDuration::ZERO };
+        let last_end = count
+            .map(|it| first.saturating_add(every.saturating_mul(it - 1)).saturating_add(length));
+        let ends_in_time = until.into_iter().chain(last_end).any(|it| it <= self.scenario.stop.at);
+        let horizon = self.scenario.horizon();
+        let starts = std::iter::successors(Some(first), |at| Some(at.saturating_add(every)));
+        for at in starts.take_while(|at| *at <= horizon && *at < last.unwrap_or(SimDuration::MAX)) {
+            // A fault that repeats until the end of the run is `Recurring`, which does not extend liveness deadlines.
+            // If every repetition extended them, no deadline would ever expire.
+            let duration = match (end, last.filter(|_| ends_in_time)) {
+                (FaultDuration::For(length), Some(last)) => FaultDuration::For(
+                    length.min(SimDuration::from_nanos(last.as_nanos() - at.as_nanos())),
+                ),
+                (FaultDuration::For(length), None) => FaultDuration::Recurring(length),
+                (end, _) => end,
+            };
+            list.push(sim::Fault {
+                number,
+                trigger: sim::Trigger::At(at),
+                action: action.clone(),
+                duration,
+            });
+        }
+    }
+
+    /// Adds the events in which one node leaves and rejoins under churn. Each node's draws are independent of the other
+    /// nodes.
+    fn add_churn(&self, node: NodeId, list: &mut Vec<sim::Fault>) {
+        let (from, until) = (self.fault.earliest_start(), self.fault.fixed_end());
+        let FaultKind::Churn { session_length, downtime, crashes, .. } = &self.fault.kind else {
+            return;
+        };
+        let (session_length, downtime) = (sampler(session_length), sampler(downtime));
+        let stop = self.scenario.stop.at;
+        let end = until.unwrap_or(SimDuration::MAX).min(self.scenario.horizon());
+        let draws = |cycle: u64| self.draws(Purpose::Fault, u64::from(node.0) | cycle << 32);
+        // Enforce a minimum of 1 ns. Otherwise a distribution that always yields zero would loop forever.
+        let nonzero = |length: SimDuration| length.max(SimDuration::from_nanos(1));
+        let mut at = from.saturating_add(nonzero(session_length.sample(draws(0), 0)));
+        for cycle in 0_u64.. {
+            if at >= end {
+                return;
+            }
+            let draws_now = draws(cycle);
+            let length = nonzero(downtime.sample(draws_now, 1));
+            let rejoin_at = at.saturating_add(length);
+            let next =
+                rejoin_at.saturating_add(nonzero(session_length.sample(draws(cycle + 1), 0)));
+            // Churn that lasts until the end of the run is `Recurring`, which does not extend liveness deadlines. If
+            // every cycle extended them, no deadline would ever expire.
+            let duration = match until.is_some_and(|until| until <= stop) {
+                true => FaultDuration::For(length),
+                false => FaultDuration::Recurring(length),
+            };
+            let fault = |at, action| sim::Fault {
+                number: self.number,
+                trigger: sim::Trigger::At(at),
+                action,
+                duration,
+            };
+            let crash = Action::crash(node, false);
+            if draws_now.chance(2, *crashes) {
+                list.push(fault(at, crash));
+            } else {
+                list.push(fault(at, Action::Leave(node)));
+                list.push(fault(rejoin_at, Action::Join(node)));
+            }
+            at = next;
+        }
+    }
+
+    fn trigger(&self, node: Option<NodeId>) -> sim::Trigger {
+        // A partition fires once for all nodes, so its draw is not keyed by a node.
+        let stream = node.map_or(u64::MAX, |node| u64::from(node.0));
+        let this_node = || node.expect("the parser should reject per-node triggers on partitions");
+        match self.fault.trigger.clone() {
+            None => sim::Trigger::Start,
+            Some(TriggerSpec::At(at)) => sim::Trigger::At(at),
+            Some(TriggerSpec::Between(first, last)) => {
+                let draws = self.draws(Purpose::Fault, stream);
+                let width = last.as_nanos() - first.as_nanos();
+                let offset =
+                    width.checked_add(1).map_or_else(|| draws.word(0), |n| draws.below(0, n));
+                sim::Trigger::At(first.saturating_add(SimDuration::from_nanos(offset)))
+            }
+            Some(TriggerSpec::When(event)) => match event {
+                TriggerEvent::AfterSends(copies) => sim::Trigger::AfterSends(this_node(), copies),
+                TriggerEvent::AfterReceipts(count) => {
+                    sim::Trigger::AfterReceives { node, kind: None, count }
+                }
+                TriggerEvent::AfterRecv { kind, count } => {
+                    sim::Trigger::AfterReceives { node, kind: Some(kind), count }
+                }
+                TriggerEvent::AfterWrites(count) => sim::Trigger::AfterWrites(this_node(), count),
+                TriggerEvent::AfterEffects(count) => sim::Trigger::AfterEffects(this_node(), count),
+                TriggerEvent::Mark { name, count } => sim::Trigger::OnMark { node, name, count },
+            },
+        }
+    }
+
+    /// Samples a clock error for `node` from `-width..=width`.
+    fn sample_within(&self, node: NodeId, width: u64) -> i64 {
+        let draws = self.draws(Purpose::Clock, u64::from(node.0));
+        let sampled = draws.below(0, 2 * width + 1);
+        i64::try_from(sampled).unwrap_or(0) - i64::try_from(width).unwrap_or(0)
+    }
+
+    /// Returns the action for one Byzantine behavior.
+    ///
+    /// The engine implements delays and forged senders. All other behaviors run inside the node, and are appended to
+    /// `node_behaviors`.
+    fn byzantine_action(
+        &self,
+        node: NodeId,
+        behavior: &BehaviorSpec,
+        node_behaviors: &mut Vec<byzantine::ByzantineBehavior>,
+    ) -> Action {
+        // An empty target list means all nodes.
+        let targets = |set: &NodeSet| match set {
+            NodeSet::All => Vec::new(),
+            set => self.resolve(set),
+        };
+        let node_behavior = match behavior {
+            BehaviorSpec::Delay { by } => return Action::DelaySends { node, delay: *by },
+            BehaviorSpec::Forge { sender } => {
+                return Action::ForgeSender { node, sender: *sender };
+            }
+            BehaviorSpec::Silent { kinds, to } => {
+                byzantine::ByzantineBehavior::Silent { kinds: kinds.clone(), to: targets(to) }
+            }
+            BehaviorSpec::Equivocate { kinds, values, to } => {
+                byzantine::ByzantineBehavior::Equivocate {
+                    kinds: kinds.clone(),
+                    values: values.clone(),
+                    to: targets(to),
+                }
+            }
+            BehaviorSpec::Mutate { kinds } => {
+                byzantine::ByzantineBehavior::Mutate { kinds: kinds.clone() }
+            }
+            BehaviorSpec::Replay { kinds } => {
+                byzantine::ByzantineBehavior::Replay { kinds: kinds.clone() }
+            }
+            BehaviorSpec::Flood { copies, kinds } => byzantine::ByzantineBehavior::Flood {
+                kinds: kinds.clone(),
+                copies: u32::try_from(copies - 1).unwrap_or(u32::MAX),
+            },
+        };
+        node_behaviors.push(node_behavior);
+        Action::Byzantine {
+            node,
+            behavior: u8::try_from(node_behaviors.len() - 1)
+                .expect("the parser should allow at most 64 behaviors"),
+        }
+    }
+}
+
+pub(crate) fn sampler(distribution: &Delay) -> Sampler {
+    distribution.sampler().expect("the parser should have validated the delay distribution")
+}
+
+/// The phrases that reports and explanations use for a kind of fault.
+pub(crate) struct FaultWording {
+    /// The fault and its main parameters: `drift of 100 ppm`.
+    pub(crate) action: String,
+    /// The words before the end time: `healed at`.
+    end: &'static str,
+    /// The end of the fault, as a clause: `the partition healed`.
+    pub(crate) repair: String,
+    /// The reason why the fault stops a node, if it is not a plain crash: `its disk was full`.
+    pub(crate) stop_reason: Option<&'static str>,
+    /// The affected clocks of a node and their change: `wall clock` and `jumped by 5ms`.
+    pub(crate) clock_change: Option<(&'static str, String)>,
+}
+
+impl FaultWording {
+    pub(crate) fn of(kind: &FaultKind) -> FaultWording {
+        let name = kind.display_name();
+        let (mut action, mut end, mut repair) = (name.clone(), "until", None);
+        let (mut stop_reason, mut clock_change) = (None, None);
+        match kind {
+            FaultKind::Crash { .. } | FaultKind::Kill { .. } => {
+                (end, repair) = ("restarted at", Some("the last restart"))
+            }
+            FaultKind::Join { .. } => repair = Some("the last node joined"),
+            FaultKind::Slow { .. } => repair = Some("the node returned to normal speed"),
+            FaultKind::Byzantine { behavior, .. } => {
+                let names: Vec<&str> = behavior.iter().map(BehaviorSpec::name).collect();
+                action += &format!(" ({})", names.join(", "));
+            }
+            FaultKind::CorruptFile { path, .. } => {
+                action = format!("corruption of a file at `{path}`")
+            }
+            FaultKind::Eavesdrop { .. } => action = "eavesdropper".to_owned(),
+            FaultKind::Degrade { to, loss, delay, .. } => {
+                let delay = delay.as_ref().map(|delay| match delay {
+                    Delay::Fixed(delay) => format!("a delay of {delay}"),
+                    _ => "a random delay".to_owned(),
+                });
+                let loss = (!loss.is_never()).then(|| format!("loss with probability {loss}"));
+                action = delay.into_iter().chain(loss).collect::<Vec<_>>().join(" and ");
+                match to {
+                    NodeSet::All => {}
+                    NodeSet::One(node) => action += &format!(" toward {}", NodeId(*node).named()),
+                    nodes => action += &format!(" toward {}", nodes.to_ron().to_line()),
+                }
+                repair = Some("the network returned to normal");
+            }
+            FaultKind::SlowDisk { .. } => repair = Some("the disk returned to normal speed"),
+            FaultKind::LostWrites { .. } => repair = Some("the disk fault ended"),
+            FaultKind::FullDisk { .. } => {
+                repair = Some("disk space became available again");
+                stop_reason = Some("its disk was full");
+            }
+            FaultKind::FailingDisk { .. } => {
+                repair = Some("the disk fault ended");
+                stop_reason = Some("its disk failed");
+            }
+            FaultKind::Skew { offset, .. } => {
+                let (size, change) = match offset {
+                    Skew::By(by) => (format!(" of {by}"), by.to_string()),
+                    Skew::Within(width) => (format!(" within {width}"), format!("up to {width}")),
+                };
+                action += &size;
+                clock_change = Some(("wall clock", format!("was skewed by {change}")));
+            }
+            FaultKind::Drift { rate, .. } => {
+                let (size, change) = match rate {
+                    Drift::Ppm(ppm) => (format!("of {ppm}"), ppm.to_string()),
+                    Drift::Within(width) => (format!("within {width}"), format!("up to {width}")),
+                };
+                action += &format!(" {size} ppm");
+                clock_change = Some(("clocks", format!("drifted by {change} ppm")));
+            }
+            FaultKind::Step { by, .. } => {
+                action += &format!(" of {by}");
+                clock_change = Some(("wall clock", format!("jumped by {by}")));
+            }
+            FaultKind::OneWay { .. } => {
+                action = "one-way partition".to_owned();
+                (end, repair) = ("healed at", Some("the partition healed"));
+            }
+            FaultKind::Partition { .. }
+            | FaultKind::Bridge { .. }
+            | FaultKind::MajorityRing { .. }
+            | FaultKind::Isolate { .. } => {
+                (end, repair) = ("healed at", Some("the partition healed"))
+            }
+            FaultKind::Chaos { .. } => action += ", injected only by `stormglass check`",
+            FaultKind::Leave { .. }
+            | FaultKind::Churn { .. }
+            | FaultKind::Pause { .. }
+            | FaultKind::BrownOut { .. }
+            | FaultKind::Omission { .. }
+            | FaultKind::TornWrite { .. } => {}
+        }
+        FaultWording {
+            action,
+            end,
+            repair: repair.map_or_else(|| format!("the {name} fault ended"), str::to_owned),
+            stop_reason,
+            clock_change,
+        }
+    }
+}
+
+/// Describes the action and timing of a fault: `crash after 2 sends`.
+pub(super) fn describe(fault: &FaultSpec) -> String {
+    let wording = FaultWording::of(&fault.kind);
+    let mut text = wording.action;
+    if let Some(mark) = fault.kind.target_mark() {
+        text.push_str(&format!(" of the node that last emitted the mark `{mark}`"));
+    }
+    if let Some(trigger) = &fault.trigger {
+        text.push_str(&format!(" {trigger}"));
+    }
+    if let FaultKind::Crash { loses: LostReceivers(Some(receivers)), .. } = &fault.kind {
+        text.push_str(&match receivers {
+            NodeSet::All => ", losing all of its undelivered messages".to_owned(),
+            NodeSet::One(node) => {
+                format!(", losing its undelivered messages to {}", NodeId(*node).named())
+            }
+            nodes => format!(", losing its undelivered messages to {}", nodes.to_ron().to_line()),
+        });
+    }
+    match fault.end {
+        FaultDuration::Forever => (),
+        FaultDuration::Until(at) => text.push_str(&format!(", {} {at}", wording.end)),
+        FaultDuration::For(duration) | FaultDuration::Recurring(duration) => {
+            text.push_str(&format!(", for {duration}"))
+        }
+    }
+    if let Some(Repetition { every, until, count }) = fault.repetition {
+        text.push_str(&format!(", every {every}"));
+        text.extend(until.map(|it| format!(" until {it}")));
+        text.extend(count.map(|it| format!(", {}", kernel::summary::pluralize(it, "time"))));
+    }
+    text
+}
+
+/// Names the nodes that a fault selected at random: ` (selected n1, n4)`. Returns an empty string if the fault has no
+/// random node set.
+pub(super) fn describe_selection(scenario: &Scenario, index: usize) -> String {
+    const NAMED_MAX: usize = 8;
+    let planner = FaultPlanner::new(scenario, index);
+    let describe = |set: &NodeSet| {
+        let nodes = planner.resolve(set);
+        let names: Vec<String> = nodes.iter().take(NAMED_MAX).map(ToString::to_string).collect();
+        match nodes.len().saturating_sub(NAMED_MAX) {
+            _ if names.is_empty() => "no node".to_owned(),
+            0 => names.join(", "),
+            more => format!("{} and {more} more", names.join(", ")),
+        }
+    };
+    let sets =
+        planner.fault.kind.node_sets().into_iter().zip(planner.with_sampled_nodes().node_sets());
+    let selected: Vec<String> =
+        sets.filter(|((_, set), _)| set.is_random()).map(|(_, (_, it))| describe(&it)).collect();
+    match selected.is_empty() {
+        true => String::new(),
+        false => format!(" (selected {})", selected.join("; ")),
+    }
+}

@@ -1,0 +1,276 @@
+//! Translates a scenario into the simulator's configuration.
+
+mod faults;
+mod identity;
+mod network;
+mod partitions;
+mod payloads;
+
+use std::collections::BTreeSet;
+
+use engine::sim::{
+    self, Action, Interleaving, InterleavingStep, Limits, Repeat, ScriptedTimers, Setup, SimOutcome,
+};
+use engine::trace::FaultName;
+use format::{
+    RequestInterval, RequestSchedule, Scenario, ScriptedTimer, SourceSpan, StopWhen, Timing,
+    WorkloadEntry,
+};
+use kernel::id::NodeId;
+use kernel::property::Moment;
+use kernel::random::{Delay, DrawKey, Purpose};
+use kernel::time::SimDuration;
+use registry::engine_builder::ScheduledJob;
+
+pub use faults::with_sampled_nodes;
+pub(super) use faults::{FaultWording, PlannedFaults, plan_faults, sampler};
+pub use identity::job_streams;
+pub use network::percentile;
+pub(super) use network::{LatencyMode, has_uniform_latency, median};
+pub use partitions::{PartitionLayout, partition_layouts};
+pub(super) use payloads::Payloads;
+
+/// A fault of the scenario and the number of times it fired.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct FaultReport {
+    /// The path of the fault in the scenario, such as `faults[0]` or `network.loss`.
+    pub id: String,
+    /// A description of the fault, such as `crash after 2 sends`.
+    pub description: String,
+    /// The number of times the fault fired.
+    pub fired: u64,
+    /// Whether the fault fired only while operations were finishing after `stop.at`.
+    pub fired_after_stop: bool,
+    /// The first effect of the fault.
+    pub first: Option<Moment>,
+    /// The number of the fault in traces.
+    pub number: u32,
+    /// Whether the fault is a script that determines the order of events.
+    pub is_schedule: bool,
+    /// Whether the fault is `network.late`.
+    pub delays_messages: bool,
+    /// Whether it is acceptable for the fault never to fire.
+    pub is_optional: bool,
+    /// The location of the fault in the scenario file.
+    pub span: Option<SourceSpan>,
+    /// The reason why the fault never fired, if it [is vacuous](FaultReport::is_vacuous).
+    pub why_never_fired: Option<String>,
+    /// The reason why the protocol may not tolerate the fault, if the fault fired and is outside the protocol's fault
+    /// model. Not set if the scenario expects a violation.
+    pub outside_model: Option<&'static str>,
+}
+
+impl FaultReport {
+    /// Returns whether the fault was expected to fire but never did, so that the run does not test it.
+    #[must_use]
+    pub const fn is_vacuous(&self) -> bool {
+        self.fired == 0 && !self.fired_after_stop && !self.is_optional
+    }
+}
+
+/// Returns the configuration of the run, excluding the protocol and the workload.
+pub(super) fn setup(scenario: &Scenario, faults: Vec<sim::Fault>, latency: LatencyMode) -> Setup {
+    let stop = scenario.stop;
+    let fault_count = to_u32(scenario.faults.len()) + network::fault_count(scenario);
+    Setup {
+        nodes: scenario.nodes,
+        seed: scenario.seed,
+        network: network::network(scenario, latency),
+        faults,
+        fault_count: fault_count + u32::from(scenario.interleaving.is_some()),
+        interleaving: scenario
+            .interleaving
+            .clone()
+            .map(|it| Interleaving { fault: fault_count, ..it }),
+        limits: Limits {
+            max_time: stop.at,
+            stop_when_quiescent: stop.when == StopWhen::Quiescent,
+            max_events: stop.events,
+            max_memory: stop.memory,
+            horizon: scenario.horizon(),
+        },
+        recovery_mark: scenario.fault_assumptions().recovery_mark,
+        expiries: match &scenario.timing {
+            Timing::Scripted { timers } => Some(expiries(timers)),
+            _ => None,
+        },
+    }
+}
+
+fn expiries(timers: &[ScriptedTimer]) -> ScriptedTimers {
+    let mut all = ScriptedTimers::default();
+    for ScriptedTimer { node, kind, at } in timers {
+        all.add(NodeId(*node), kind.clone(), *at);
+    }
+    all
+}
+
+/// Translates each workload entry into its request, target nodes and schedule.
+pub(super) fn scheduled_jobs(scenario: &Scenario) -> impl Iterator<Item = ScheduledJob> {
+    let keys = job_streams(scenario).map(|stream| stream.map_or(0, identity::Stream::key));
+    scenario.workload.iter().zip(keys).map(|(job, key)| scheduled_job(scenario, job, key))
+}
+
+/// Like [`scheduled_jobs`], with unique payloads.
+pub(super) fn workload(scenario: &Scenario) -> Vec<ScheduledJob> {
+    let mut jobs: Vec<_> = scheduled_jobs(scenario).collect();
+    payloads::make_unique(scenario, &mut jobs);
+    jobs
+}
+
+fn scheduled_job(scenario: &Scenario, job: &WorkloadEntry, key: u64) -> ScheduledJob {
+    let draws = || DrawKey::new(scenario.seed, Purpose::Selection).at(1, key);
+    let mut nodes = job.node.resolve(scenario.nodes, draws);
+    nodes.retain(|node| scenario.protocol.roles.accepts_requests(*node));
+    let (at, repeat) = match &job.schedule {
+        RequestSchedule::Once { at } => (*at, None),
+        RequestSchedule::Repeated { every, ramp, from, until, count } => {
+            let repeat = Repeat {
+                interarrival: interarrival_times(every, key, nodes.len()),
+                ramp: *ramp,
+                until: until.unwrap_or(SimDuration::MAX),
+                count: count.unwrap_or(u64::MAX),
+            };
+            (*from, Some(repeat))
+        }
+    };
+    // Every request of a repeated job uses the same operation. Request numbers are added later, when the requests are
+    // issued.
+    let nth_request = |operation: &usize, _| *operation;
+    ScheduledJob {
+        numbered: job.is_numbered,
+        repetition: job.repetition,
+        payload: None,
+        job: sim::Job { at, repeat, nodes, request: job.operation, nth_request },
+    }
+}
+
+/// Returns the interarrival times at each of a job's `nodes`. The job's key selects the random stream.
+fn interarrival_times(every: &RequestInterval, key: u64, nodes: usize) -> sim::Interarrival {
+    let distribution = match every {
+        RequestInterval::Period(period) => return sim::Interarrival::Period(*period),
+        RequestInterval::ClosedLoop { clients, think } => {
+            return sim::Interarrival::ClosedLoop {
+                clients: *clients,
+                think: sampler(think),
+                stream: key,
+            };
+        }
+        RequestInterval::Random(distribution) => distribution,
+        RequestInterval::Poisson(mean) => &Delay::Exponential {
+            mean: mean.saturating_mul(nodes.max(1) as u64),
+            min: SimDuration::ZERO,
+            max: None,
+        },
+    };
+    sim::Interarrival::Random {
+        distribution: distribution
+            .sampler()
+            .expect("the parser should have validated the delay distribution"),
+        stream: key,
+    }
+}
+
+/// Returns a report for each fault, indexed by fault number. The entry is `None` for a network fault that cannot fire.
+fn all_faults(scenario: &Scenario) -> impl Iterator<Item = Option<FaultReport>> {
+    let scenario_faults = scenario.faults.iter().map(|fault| {
+        Some(FaultReport {
+            id: format!("faults[{}]", fault.index),
+            is_optional: fault.kind.chaos().is_some(),
+            span: Some(fault.span),
+            ..FaultReport::default()
+        })
+    });
+    let interleaving = scenario.interleaving.as_ref().map(|interleaving| {
+        interleaving.steps.iter().any(InterleavingStep::is_fault).then(|| FaultReport {
+            id: "interleaving".to_owned(),
+            description: "a listed step".to_owned(),
+            is_optional: true,
+            is_schedule: true,
+            span: scenario.spans.interleaving,
+            ..FaultReport::default()
+        })
+    });
+    let all = scenario_faults.chain(network::fault_reports(scenario)).chain(interleaving);
+    let mut numbers = 0..;
+    all.map(move |fault| Some(FaultReport { number: numbers.next()?, ..fault? }))
+}
+
+/// Returns the description of a fault, with the names of its nodes. Those of `scenario.faults` are costly, so reports start without them.
+pub(super) fn describe_fault(scenario: &Scenario, report: &FaultReport) -> String {
+    let (index, _names) = (report.number as usize, scenario.names.enter());
+    let listed = scenario
+        .faults
+        .get(index)
+        .map(|it| faults::describe(it) + &faults::describe_selection(scenario, index));
+    listed.unwrap_or_else(|| report.description.clone())
+}
+
+/// Returns the name of each fault in a trace, indexed by fault number: `faults[0]: crash after 2 sends`.
+#[must_use]
+pub fn fault_names(scenario: &Scenario) -> Vec<FaultName> {
+    let name_of = |fault: Option<FaultReport>| match fault {
+        Some(fault) => FaultName::new(fault.id.clone(), describe_fault(scenario, &fault)),
+        None => FaultName::new("network", ""),
+    };
+    all_faults(scenario).map(name_of).collect()
+}
+
+/// Returns the names of [`fault_names`] with each fault's kind in place of its index, which other faults can change.
+pub(crate) fn stable_fault_names(scenario: &Scenario) -> Vec<FaultName> {
+    let mut names = fault_names(scenario);
+    for (name, fault) in names.iter_mut().zip(&scenario.faults) {
+        name.id = fault.kind.name().to_string();
+    }
+    names
+}
+
+/// Returns all faults with the number of times each one fired, network faults first.
+pub(super) fn fault_reports(scenario: &Scenario, counts: &[sim::FaultCount]) -> Vec<FaultReport> {
+    let mut all = Vec::new();
+    all_faults(scenario).flatten().for_each(|fault| {
+        if let Some(count) = counts.get(fault.number as usize) {
+            let (fired, first, fired_after_stop) =
+                (count.fired, count.first, count.fired_after_stop);
+            all.push(FaultReport { fired, first, fired_after_stop, ..fault });
+        }
+    });
+    all.rotate_left(scenario.faults.len());
+    all
+}
+
+/// Returns the nodes that were faulty in a run: permanently crashed, Byzantine, or omitting messages.
+///
+/// A fault that targets several nodes makes all of them faulty once it has fired on any of them.
+pub(super) fn faulty_nodes(scenario: &Scenario, outcome: &SimOutcome) -> BTreeSet<NodeId> {
+    let fired = |fault: &sim::Fault| {
+        let count = outcome.faults.get(fault.number as usize);
+        count.is_some_and(|count| count.fired > 0)
+    };
+    let fired_faults: Vec<sim::Fault> =
+        plan_faults(scenario).list.into_iter().filter(fired).collect();
+    // A node with a scheduled restart is not faulty, even if the run ends before the restart.
+    let restarts = |node: &NodeId| {
+        let crashes = |fault: &&sim::Fault| matches!(fault.action, Action::Crash { node: it, .. } if it == *node);
+        let mut crashes = fired_faults.iter().filter(crashes).peekable();
+        crashes.peek().is_some()
+            && crashes.all(|fault| fault.duration != sim::FaultDuration::Forever)
+    };
+    let down = outcome.crashed_nodes.keys().copied();
+    let down = down.filter(|node| !restarts(node));
+    let misbehaving = fired_faults.iter().filter_map(|fault| {
+        let traits = scenario.faults[fault.number as usize].kind.traits();
+        fault.action.target().filter(|_| traits.makes_node_faulty)
+    });
+    misbehaving.chain(down).collect()
+}
+
+fn to_u32(n: usize) -> u32 {
+    u32::try_from(n).expect("there should be fewer than 2^32 faults")
+}
+
+/// Returns the models of all channels.
+pub(super) fn channels(setup: &mut Setup) -> impl Iterator<Item = &mut sim::ChannelModel> {
+    let overrides = setup.network.overrides.iter_mut().map(|it| &mut it.model);
+    overrides.chain([&mut setup.network.default_channel])
+}

@@ -1,0 +1,281 @@
+//! Playback data for the trace viewer: all events of a run, and their effect on node states and assertion statuses.
+//!
+//! Runs are deterministic, so none of this data has to be recorded in the original run. Instead, the scenario is run
+//! again and inspected after every event.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use engine::sim::{AnyEngine, PropertyVerdict};
+use engine::trace::{StateDiff, Trace};
+use format::Scenario;
+use kernel::id::NodeId;
+use kernel::port_spec::RequestSpan;
+use kernel::property;
+use kernel::protocol::StateSummary;
+use kernel::time::{Moment, SimTime};
+use registry::engine_builder::{EncodedObservation, RecordedObservation};
+
+use super::execute::cluster::{RecordingOptions, property_assertions};
+use super::execute::{
+    CheckSelection, FULL_RECORDING, Inspector, Probes, TimeSeries, Variation, drive, execute,
+};
+use super::judge::AssertionStatus;
+use crate::policy::Policy;
+
+/// States are captured only if the run has at most this many events. For longer runs, the playback contains only the
+/// events.
+const EVENTS_MAX: u64 = 20_000;
+/// States are captured only if events × nodes is at most this value. Every property is evaluated after each event, and
+/// most properties keep state for each node.
+const NODE_CHECKS_MAX: u64 = 20_000_000;
+/// Maximum total size of the compared states, including their cached parts, in bytes. It limits the time of a capture.
+const STATE_BYTES_MAX: usize = 256 << 20;
+/// The number of times at which phases are sampled outside the window of an excerpt.
+const PHASE_SAMPLES: u64 = 2_000;
+
+/// Maximum length of the detail of a summary.
+const DETAIL_CHARS_MAX: usize = 40;
+
+/// Maximum number of items in a summary. The last ones are kept.
+const ITEMS_MAX: usize = 12;
+
+/// The events, assertion statuses and node states of a run.
+#[derive(Clone, Debug, Default)]
+pub struct Playback {
+    /// The full trace.
+    pub trace: Trace,
+    /// A 64-bit hash of all events, for comparison with another run.
+    pub fingerprint: u64,
+    /// The changes of assertion statuses, in event order. Empty for long runs.
+    pub statuses: Vec<StatusChange>,
+    /// The changes of node states, in event order. Empty for long runs.
+    pub states: Vec<StateDiff>,
+    /// The first event that `states` does not cover, if the states are too large to capture until the end.
+    pub states_end: Option<u64>,
+    /// The changes of state summaries: the number of the event (0 at the start), the node, its new summary and the time.
+    pub summaries: Vec<(u64, NodeId, StateSummary, SimTime)>,
+    /// The spans of the requests that ended within the trace, each with its node and its end.
+    pub spans: Vec<(NodeId, Moment, RequestSpan)>,
+    /// The metrics over time, if the scenario has any in `measure`.
+    pub time_series: TimeSeries,
+    /// The period in which the trace is complete, if it is an excerpt of a long run.
+    pub window: Option<[SimTime; 2]>,
+}
+
+/// A change in the status of an assertion.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct StatusChange {
+    /// The number of the event that changed the status, or 0 for the initial status.
+    pub event: u64,
+    /// The source text of the assertion.
+    pub assertion: String,
+    /// The new status. `Pending` means that the property has an open obligation.
+    pub status: AssertionStatus,
+}
+
+/// Reruns a scenario once and captures its playback data. If `events`, the length of the run, is given and small enough, that
+/// includes the states and statuses. Returns `None` if the trace does not fit in memory, or if the run cannot be repeated.
+#[must_use]
+pub fn playback(scenario: &Scenario, events: Option<u64>) -> Option<Playback> {
+    if !Policy::of(scenario).can_repeat {
+        return None;
+    }
+    let has_states = events
+        .is_some_and(|it| it <= EVENTS_MAX && it * u64::from(scenario.nodes) <= NODE_CHECKS_MAX);
+    let mut capture = Capture::new(scenario, Playback::default(), has_states);
+    let trace = capture.run(Some(FULL_RECORDING)).filter(|it| it.unrecorded_events == 0)?;
+    Some(Playback { trace, ..capture.playback })
+}
+
+/// Returns the state of `node` before and after the step that the event `input` starts, and the status of each property
+/// after that step. Returns `None` if the protocol panics.
+#[must_use]
+pub fn inspect(
+    scenario: &Scenario,
+    node: NodeId,
+    input: u64,
+) -> Option<([String; 2], Vec<StatusChange>)> {
+    drive(scenario, |engine| {
+        let states = [input.saturating_sub(1), input].map(|event| {
+            engine.run_to(event);
+            engine.format_state(node)
+        });
+        let statuses =
+            property_assertions(scenario).zip(engine.verdicts()).map(|((index, ..), verdict)| {
+                StatusChange {
+                    event: input,
+                    assertion: scenario.expect[index].text.clone(),
+                    status: status(&verdict),
+                }
+            });
+        (states, statuses.collect())
+    })
+    .ok()
+}
+
+/// A probe that fills a [`Playback`].
+pub(super) struct Capture<'a> {
+    scenario: &'a Scenario,
+    pub(super) playback: Playback,
+    /// The event after which this inspection was due, and the last event of the previous one.
+    target: u64,
+    previous: u64,
+    summaries: Vec<StateSummary>,
+    states: BTreeMap<NodeId, String>,
+    statuses: BTreeMap<usize, AssertionStatus>,
+    /// Whether states and statuses are captured.
+    has_states: bool,
+    /// The total size of the states that have been formatted.
+    state_bytes: usize,
+    /// The spans of each request.
+    requests: BTreeMap<String, Vec<(NodeId, Moment, RequestSpan)>>,
+}
+
+impl<'a> Capture<'a> {
+    /// Creates a probe that adds to an empty playback, or to the trace of an excerpt.
+    pub(super) fn new(scenario: &'a Scenario, playback: Playback, has_states: bool) -> Capture<'a> {
+        Capture {
+            scenario,
+            playback,
+            target: 0,
+            previous: 0,
+            summaries: vec![StateSummary::default(); scenario.nodes as usize],
+            states: BTreeMap::new(),
+            statuses: BTreeMap::new(),
+            has_states,
+            state_bytes: 0,
+            requests: BTreeMap::new(),
+        }
+    }
+
+    /// Executes the scenario with this probe, and returns the trace if one is recorded.
+    pub(super) fn run(&mut self, recording: Option<RecordingOptions>) -> Option<Trace> {
+        let scenario = self.scenario;
+        let properties = property_assertions(scenario).filter(|_| self.has_states);
+        let checks = CheckSelection::only(
+            properties.map(|(index, ..)| scenario.expect[index].kind.subject()),
+        );
+        let trace = recording.map(|it| (it, None));
+        let probes = Probes {
+            trace,
+            time_series: !scenario.measure.is_empty(),
+            inspector: Some(self),
+            ..Probes::default()
+        };
+        let execution = execute(scenario, &Variation { checks, ..Variation::default() }, probes);
+        let requests = std::mem::take(&mut self.requests).into_values();
+        self.playback.spans = requests
+            .filter(|spans| spans.iter().any(|it| it.2.parent.is_none()))
+            .flatten()
+            .collect();
+        (self.playback.fingerprint, self.playback.time_series) =
+            (execution.outcome.fingerprint, execution.time_series);
+        execution.outcome.trace
+    }
+
+    /// Keeps the spans of the requests that end within the window. A server can finish long after its client has timed out.
+    fn capture_span(&mut self, record: RecordedObservation) -> Option<()> {
+        let EncodedObservation::Indicated(node, bytes) = record.observation else { return None };
+        let span = self.scenario.protocol.entry.decode_span?(&bytes)?;
+        let is_outside = |[from, until]: [SimTime; 2]| !(from..=until).contains(&record.moment.at);
+        if span.parent.is_none() && self.playback.window.is_some_and(is_outside) {
+            self.requests.remove(&span.request);
+        } else {
+            self.requests.entry(span.request.clone()).or_default().push((
+                node,
+                record.moment,
+                span,
+            ));
+        }
+        Some(())
+    }
+
+    fn capture_summary(&mut self, engine: &AnyEngine<'_>, node: NodeId) {
+        let mut summary = engine.state_summary(node).unwrap_or_default();
+        if let Some((end, _)) = summary.detail.char_indices().nth(DETAIL_CHARS_MAX) {
+            summary.detail.replace_range(end.., "…");
+        }
+        summary.items.drain(..summary.items.len().saturating_sub(ITEMS_MAX));
+        if summary != self.summaries[node.index()] {
+            self.summaries[node.index()] = summary.clone();
+            self.playback.summaries.push((self.target, node, summary, engine.position().at));
+        }
+    }
+
+    fn capture_states(&mut self, engine: &mut AnyEngine<'_>, nodes: BTreeSet<NodeId>) {
+        let event = self.target;
+        if self.state_bytes > STATE_BYTES_MAX {
+            self.playback.states_end.get_or_insert(event);
+        }
+        for node in nodes.into_iter().filter(|_| self.playback.states_end.is_none()) {
+            let text = match Policy::of(self.scenario).caches_states {
+                true => engine.format_state_cached(node),
+                false => engine.format_state(node),
+            };
+            let previous = self.states.entry(node).or_default();
+            self.state_bytes += text.len();
+            if *previous != text {
+                self.playback.states.push(StateDiff::new(event, node, previous, &text));
+                *previous = text;
+            }
+        }
+        for ((index, ..), verdict) in property_assertions(self.scenario).zip(engine.verdicts()) {
+            let status = status(&verdict);
+            if self.statuses.insert(index, status) != Some(status) {
+                let assertion = self.scenario.expect[index].text.clone();
+                self.playback.statuses.push(StatusChange { event, assertion, status });
+            }
+        }
+    }
+}
+
+impl Inspector for Capture<'_> {
+    fn inspect(
+        &mut self,
+        engine: &mut AnyEngine<'_>,
+        observations: Vec<RecordedObservation>,
+    ) -> u64 {
+        observations.into_iter().for_each(|it| _ = self.capture_span(it));
+        let (now, excerpt) = (engine.position().event, &self.playback.trace.events);
+        // A step is atomic: the engine has also executed the immediate effects of the event. Outside an excerpt, it is sampled.
+        let next = excerpt.last().map_or(now + 1, |last| {
+            let stride = (last.id / PHASE_SAMPLES).max(self.scenario.nodes.into());
+            let recorded = excerpt.get(excerpt.partition_point(|it| it.id <= now));
+            recorded.map_or(u64::MAX, |it| it.id).min(now + stride)
+        });
+        let nodes: BTreeSet<NodeId> = if self.previous == 0 || self.target > self.previous + 1 {
+            (0..self.scenario.nodes).map(NodeId).collect()
+        } else {
+            let events = if excerpt.is_empty() { engine.recorded_events() } else { excerpt };
+            let new = events[events.partition_point(|it| it.id <= self.previous)..]
+                .iter()
+                .take_while(|it| it.id <= now);
+            new.map(|it| it.node).filter(|node| *node != NodeId::ALL).collect()
+        };
+        if Policy::of(self.scenario).has_state_machines {
+            nodes.iter().for_each(|node| self.capture_summary(engine, *node));
+        }
+        if self.has_states {
+            self.capture_states(engine, nodes);
+        }
+        (self.target, self.previous) = (next, now);
+        next
+    }
+}
+
+/// Returns the current status of a property. An overdue obligation counts as pending, because a fault that ends later
+/// in the run would restart its deadline.
+fn status(verdict: &PropertyVerdict) -> AssertionStatus {
+    match verdict.result {
+        property::CheckResult::Held(_) => AssertionStatus::Held,
+        property::CheckResult::Violated(_) if verdict.violated_at.is_some() => {
+            AssertionStatus::Violated
+        }
+        property::CheckResult::Violated(_) | property::CheckResult::Pending(_) => {
+            AssertionStatus::Pending
+        }
+        property::CheckResult::NotExercised | property::CheckResult::Measured(_) => {
+            AssertionStatus::NotExercised
+        }
+    }
+}

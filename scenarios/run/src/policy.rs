@@ -1,0 +1,40 @@
+//! The ways in which a run and its explanation depend on the kind of nodes.
+
+use format::Scenario;
+use registry::NodeKind;
+
+/// The policy for one kind of nodes.
+#[derive(Clone, Copy)]
+pub(super) struct Policy {
+    /// Whether a run can be repeated. If not, it is recorded in full and explained from its own trace.
+    pub(super) can_repeat: bool,
+    /// The number of reruns in the search for the causes of one failure.
+    pub(super) reruns_max: u64,
+    /// Whether the nodes are state machines, with a declared fault model, a visible state and no messages outside the trace.
+    pub(super) has_state_machines: bool,
+    /// Whether comparing a state with an earlier copy is cheaper than formatting it.
+    pub(super) caches_states: bool,
+    /// Whether explanations show messages and timers. If not, they show operations and logs, and a crash is a power loss.
+    pub(super) shows_messages: bool,
+}
+
+impl Policy {
+    pub(super) const fn of(scenario: &Scenario) -> Policy {
+        const PROGRAM: Policy = Policy {
+            can_repeat: true,
+            reruns_max: 24,
+            has_state_machines: false,
+            caches_states: false,
+            shows_messages: true,
+        };
+        const STATE_MACHINE: Policy =
+            Policy { reruns_max: 200, has_state_machines: true, ..PROGRAM };
+        match scenario.protocol.nodes {
+            NodeKind::Native => Policy { caches_states: true, ..STATE_MACHINE },
+            NodeKind::Interpreted | NodeKind::Hosted => STATE_MACHINE,
+            NodeKind::Program => PROGRAM,
+            NodeKind::BlackBox => Policy { shows_messages: false, ..PROGRAM },
+            NodeKind::RealTime => Policy { can_repeat: false, ..PROGRAM },
+        }
+    }
+}

@@ -1,0 +1,168 @@
+//! Snapshots: the text of a run that a test compares with a stored copy.
+//!
+//! A snapshot has two header lines, followed by the trace. Messages are numbered per channel, so an added or removed
+//! message does not change the lines of other channels. Faults are named by kind instead of by index. After the first [`FULL_LINES`] events, each event is reduced to
+//! a checksum of two characters, which is enough to locate the first difference in a trace of any length.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::ops::{ControlFlow, Range};
+
+use engine::trace::{Trace, TraceEvent, TraceEventKind, TraceSink, format_fingerprint, text};
+use format::Scenario;
+use kernel::id::NodeId;
+use kernel::time::SimTime;
+
+use crate::{Run, RunOptions, evaluate_into, stable_fault_names};
+
+/// Number of events that a snapshot contains as text.
+pub const FULL_LINES: usize = 300;
+const HEADER_LINES: usize = 2;
+const CHECKSUMS_PER_LINE: usize = 40;
+/// The digits of a checksum. Two digits hold 12 bits.
+const DIGITS: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
+
+/// The snapshot of a run. Its [`Display`](fmt::Display) implementation prints the text to store.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Snapshot {
+    text: String,
+    events: usize,
+}
+
+impl Snapshot {
+    /// Runs a scenario and returns its snapshot. If the scenario records no trace, the snapshot has only the header.
+    #[must_use]
+    pub fn of(scenario: &Scenario) -> Snapshot {
+        let (mut body, mut events) = (String::new(), 0);
+        // The checksum covers all earlier lines too. If two lines collide, the next line still reveals the difference.
+        let mut checksum = crc32fast::Hasher::new();
+        let mut rows: Vec<(SimTime, String)> = Vec::new();
+        let run = for_each_line(scenario, |at, line| {
+            checksum.update(line.as_bytes());
+            if events < FULL_LINES {
+                body.extend([line, "\n"]);
+            } else {
+                let row = (events - FULL_LINES) / CHECKSUMS_PER_LINE;
+                rows.resize_with(row + 1, || (at, String::new()));
+                let bits = checksum.clone().finalize() as usize;
+                let digits = [bits, bits >> 6].map(|bits| char::from(DIGITS[bits % 64]));
+                rows[row].1.extend(digits);
+            }
+            events += 1;
+        });
+        for (row, (at, checksums)) in rows.iter().enumerate() {
+            let first = FULL_LINES + row * CHECKSUMS_PER_LINE + 1;
+            let width = 2 * CHECKSUMS_PER_LINE;
+            body += &format!("{checksums:width$}  from trace line {first} at {at}\n");
+        }
+        let counters = &run.metrics.counters;
+        let text = format!(
+            "{}  seed {}  {} events  {} messages ({} with self)  {} deliveries\nfingerprint {}\n{body}",
+            scenario.name,
+            scenario.seed,
+            run.metrics.events,
+            counters.messages,
+            counters.messages_with_self,
+            counters.indications,
+            format_fingerprint(run.fingerprint),
+        );
+        Snapshot { text, events }
+    }
+
+    /// Returns the number of trace lines that the snapshot covers.
+    #[must_use]
+    pub const fn events(&self) -> usize {
+        self.events
+    }
+
+    /// Returns the index of the first trace line that differs from the snapshot `stored`, or `None` if the traces are
+    /// equal. The index is [`Snapshot::events`] if this trace ends before the stored one.
+    #[must_use]
+    pub fn first_difference(&self, stored: &str) -> Option<usize> {
+        let mut ours = self.text.lines().skip(HEADER_LINES);
+        let mut theirs = stored.lines().skip(HEADER_LINES);
+        let pairs = std::iter::from_fn(|| Some((ours.next(), theirs.next())));
+        let (index, (ours, theirs)) = pairs
+            .take_while(|pair| *pair != (None, None))
+            .enumerate()
+            .find(|(_, (ours, theirs))| ours != theirs)?;
+        let Some(row) = index.checked_sub(FULL_LINES) else {
+            return Some(index);
+        };
+        let (ours, theirs) = (ours.unwrap_or_default(), theirs.unwrap_or_default());
+        let equal = ours.bytes().zip(theirs.bytes());
+        let equal = equal.take_while(|(ours, theirs)| ours == theirs).count();
+        // If only the label differs, then the time of the row's first event differs.
+        let offset = Some(equal / 2).filter(|offset| *offset < CHECKSUMS_PER_LINE);
+        Some(FULL_LINES + row * CHECKSUMS_PER_LINE + offset.unwrap_or(0))
+    }
+}
+
+impl fmt::Display for Snapshot {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.text)
+    }
+}
+
+/// Runs a scenario and returns the trace lines whose indexes are in `range`, formatted as in a snapshot.
+#[must_use]
+pub fn trace_lines(scenario: &Scenario, range: Range<usize>) -> Vec<String> {
+    let (mut lines, mut index) = (Vec::new(), 0);
+    for_each_line(scenario, |_, line| {
+        lines.extend(range.contains(&index).then(|| line.to_owned()));
+        index += 1;
+    });
+    lines
+}
+
+/// Runs a scenario, and passes the time and the text of each trace event to `visit`.
+fn for_each_line(scenario: &Scenario, mut visit: impl FnMut(SimTime, &str) + Send) -> Run {
+    let mut sink = LineSink {
+        chunk: Trace { faults: stable_fault_names(scenario), ..Trace::default() },
+        sent: BTreeMap::new(),
+        messages: Vec::new(),
+        visit: &mut visit,
+    };
+    let options = RunOptions { no_recording_limit: true, ..RunOptions::default() };
+    evaluate_into(scenario, options, &mut sink)
+}
+
+struct LineSink<'a> {
+    /// The faults of the run and the strings of the current chunk.
+    chunk: Trace,
+    /// Number of messages sent so far, by sender and receiver.
+    sent: BTreeMap<(NodeId, NodeId), u32>,
+    /// The sender of each message and its number on its channel, indexed by its number in the run.
+    messages: Vec<(NodeId, u32)>,
+    visit: &'a mut (dyn FnMut(SimTime, &str) + Send),
+}
+
+impl LineSink<'_> {
+    /// Gives the event's message its number on its channel. Returns the sender of the message, if there is one.
+    fn renumber(&mut self, event: &mut TraceEvent) -> Option<NodeId> {
+        let index = usize::try_from(*event.kind.msg_mut()?).ok()?;
+        if let TraceEventKind::Send { to, .. } = event.kind {
+            let sent = self.sent.entry((event.node, to)).or_default();
+            *sent += 1;
+            // Sends are recorded in the order of their numbers, so this appends an entry.
+            self.messages.resize(index + 1, (event.node, *sent));
+        }
+        let (sender, number) = *self.messages.get(index)?;
+        *event.kind.msg_mut()? = number.into();
+        Some(sender)
+    }
+}
+
+impl TraceSink for LineSink<'_> {
+    fn write_chunk(&mut self, events: &[TraceEvent], strings: &[String]) -> ControlFlow<()> {
+        strings.clone_into(&mut self.chunk.strings);
+        for mut event in events.iter().copied() {
+            let sender = self.renumber(&mut event);
+            let line = text::line_with_sender(&self.chunk, &event, sender).to_string();
+            (self.visit)(event.at, line.trim_end());
+        }
+        ControlFlow::Continue(())
+    }
+
+    fn finish(&mut self, _: u64) {}
+}

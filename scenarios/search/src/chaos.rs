@@ -1,0 +1,416 @@
+//! Configures random fault injection within the protocol's fault model.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use engine::sim::FaultDuration;
+use format::{
+    AssertionKind, ChaosSettings, FaultFamily, LinkSpec, RonValue, Scenario, TriggerSpec,
+};
+use kernel::id::NodeId;
+use kernel::protocol_spec::{FaultModel, FaultTolerance};
+use kernel::time::SimDuration;
+use registry::LinkGuarantee;
+use run::{CheckSelection, Replications, Run, RunOptions, evaluate_into, percentile};
+
+use super::baseline::{Activity, Baseline};
+use super::perturbation::Perturbation;
+use super::policy::Policy;
+use super::timed_faults::TimedFaults;
+
+/// A generator of random faults for one scenario.
+#[derive(Clone, Debug)]
+pub struct Chaos {
+    /// The options that the generator was created with.
+    pub(super) settings: ChaosSettings,
+    /// Whether protocol settings and workload operations are sampled too.
+    pub(super) varies_settings: bool,
+    pub(super) families: Vec<FaultFamily>,
+    skipped_families: Vec<(FaultFamily, &'static str)>,
+    pub(super) nodes: u32,
+    /// Maximum number of faulty nodes.
+    pub(super) max_faulty: u32,
+    /// The nodes that the scenario's own faults make faulty. They count toward the protocol's fault tolerance, so this
+    /// is empty if the tolerance is overridden or already exceeded.
+    pub(super) already_faulty: Vec<u32>,
+    /// Whether the user overrode the protocol's fault tolerance. If so, faulty nodes may also lose their disks or be
+    /// isolated permanently.
+    pub(super) overrides_tolerance: bool,
+    /// Whether the scenario's own faults already exceed the protocol's fault tolerance. If so, runs that exceed the
+    /// tolerance are not discarded.
+    baseline_exceeds_tolerance: bool,
+    /// The inclusive range of nodes that may be faulty.
+    pub(super) faulty_range: (u32, u32),
+    /// The time by which all faults except crashes end. It equals the duration of the baseline run, but is at least 1
+    /// ms.
+    pub(super) horizon: SimDuration,
+    /// A longer horizon that some runs use, so that faults can last until long timers fire and trigger retries.
+    pub(super) extended_horizon: SimDuration,
+    /// A later stop time, if the scenario's stop time leaves too little time to recover after the last fault.
+    extended_stop: Option<SimDuration>,
+    /// The event limit that stops runaway executions. It is a large multiple of the number of events in the baseline
+    /// run.
+    event_limit: u64,
+    /// The upper bound on message latency after the global stabilization time.
+    pub(super) latency_bound: SimDuration,
+    /// Whether the scenario sets `network.between`.
+    pub(super) has_link_overrides: bool,
+    /// The largest number of writes in any profiled run.
+    pub(super) writes: u64,
+    /// Whether the network may lose and duplicate messages. This is false for assumed links.
+    pub(super) is_fair_loss: bool,
+    /// The activity of each node in the baseline run.
+    pub(super) activity: Arc<BTreeMap<NodeId, Activity>>,
+    /// The largest numbers of sends and of effects of one node in the baseline run.
+    pub(super) sends_max: u64,
+    pub(super) effects_max: u64,
+    /// The message kinds and the marks of the profiled runs, each with its largest count in one run.
+    pub(super) kinds: Vec<(&'static str, u64)>,
+    pub(super) marks: Vec<(&'static str, u64)>,
+    /// The protocol's message kinds that no profiled run sent.
+    pub(super) unseen_kinds: Vec<&'static str>,
+    /// The timer durations of the baseline run.
+    pub(super) timers: Vec<SimDuration>,
+    /// The string arguments of the workload, which a Byzantine node can replace.
+    pub(super) payloads: Vec<String>,
+    /// The generator for a black box, which replaces the general one.
+    pub(super) timed_faults: Option<TimedFaults>,
+    /// The reason why the baseline run could not be simulated, if there is one.
+    pub hosting_error: Option<String>,
+}
+
+impl Chaos {
+    /// Creates a generator for the given fault families. Skips the families that the protocol does not have to tolerate
+    /// with this scenario's links.
+    ///
+    /// `max_faulty` overrides the number of faulty nodes that the protocol tolerates.
+    #[must_use]
+    pub fn for_families(
+        scenario: &Scenario,
+        families: &[FaultFamily],
+        max_faulty: Option<u32>,
+    ) -> Chaos {
+        let settings =
+            ChaosSettings { is_explicit: false, families: families.to_vec(), max_faulty };
+        Chaos::new(scenario, &settings)
+    }
+
+    /// Creates a generator from the settings of a scenario's `Chaos(..)` or of the command line.
+    ///
+    /// The fault model decides which faults are injected. A run without faults and a few runs with faults only show where
+    /// and when to inject them.
+    #[must_use]
+    pub fn new(scenario: &Scenario, settings: &ChaosSettings) -> Chaos {
+        Chaos::profile(scenario, settings, Policy::of(scenario).profiled_runs)
+    }
+
+    /// Like [`Chaos::new`], with the number of runs with faults.
+    pub(super) fn profile(
+        scenario: &Scenario,
+        settings: &ChaosSettings,
+        faulty_runs: u64,
+    ) -> Chaos {
+        let (families, faulty) = (&settings.families, settings.max_faulty);
+        let mut profile = Baseline::default();
+        let options = RunOptions { record_all: true, record_types: true, ..RunOptions::default() };
+        let baseline = evaluate_into(scenario, options, &mut profile);
+        let is_authenticated = scenario.links.is_authenticated();
+        // A protocol guarantees nothing under message loss if its links are weaker than it requires.
+        let may_lose = !matches!(scenario.links, LinkSpec::Weaker(_));
+        let tolerance = scenario.fault_assumptions().tolerance;
+        let nodes = scenario.faultable_nodes();
+        let declared_max_faulty =
+            tolerance.map_or(nodes.saturating_sub(1), |tolerance| tolerance.max_faulty);
+        let max_faulty = faulty.map_or(declared_max_faulty, |faulty| faulty.min(nodes));
+        let tolerance = tolerance.filter(|_| faulty.is_none());
+        let is_single_node = nodes < 2;
+        // An explicit `faulty` enables faults outside the protocol's fault model.
+        let overrides_tolerance = faulty.is_some();
+        let model = scenario.fault_model();
+        let loses_messages_at_restart = scenario.links.is_tcp()
+            && scenario.protocol.entry.required_links != LinkGuarantee::FairLoss;
+        let is_black_box = Policy::of(scenario).uses_only_timed_faults;
+        let skip_reason = |family: FaultFamily| match family {
+            FaultFamily::TargetedDelays | FaultFamily::Byzantine if is_black_box => {
+                Some("the protocol's messages are opaque")
+            }
+            FaultFamily::Crashes | FaultFamily::Byzantine if faulty == Some(0) => {
+                Some("`faulty` is 0")
+            }
+            FaultFamily::Crashes | FaultFamily::Byzantine if max_faulty == 0 => Some(
+                "the protocol does not tolerate faulty nodes (`--faulty 1` injects them anyway)",
+            ),
+            FaultFamily::Partitions
+            | FaultFamily::Losses
+            | FaultFamily::Delays
+            | FaultFamily::TargetedDelays
+                if is_single_node =>
+            {
+                Some("the scenario has only one node")
+            }
+
+            _ if overrides_tolerance => None,
+            _ if !settings.is_explicit
+                && scenario.fault_assumptions().exclusion_reason(family).is_some() =>
+            {
+                scenario.fault_assumptions().exclusion_reason(family)
+            }
+            FaultFamily::Restarts
+                if model != FaultModel::CrashRecovery && !settings.is_explicit =>
+            {
+                Some(
+                    "the fault model is not crash-recovery (a scenario can state `fault_model: CrashRecovery`)",
+                )
+            }
+            FaultFamily::Restarts
+                if loses_messages_at_restart
+                    && !settings.is_explicit
+                    && scenario.stated_fault_model.is_none() =>
+            {
+                Some(
+                    "TCP loses messages when a node restarts (`--chaos restarts` injects them anyway)",
+                )
+            }
+            FaultFamily::Losses | FaultFamily::Partitions if !may_lose => Some(
+                "the links are weaker than the protocol requires (`--faulty 1` injects them anyway)",
+            ),
+            FaultFamily::Byzantine if !is_authenticated => Some("the links are not authenticated"),
+            FaultFamily::Byzantine
+                if tolerance.is_none()
+                    || model != FaultModel::Byzantine && !settings.is_explicit =>
+            {
+                Some(
+                    "the fault model has no Byzantine nodes (a scenario can state `fault_model: Byzantine`)",
+                )
+            }
+            _ => None,
+        };
+        let (mut enabled, mut skipped_families) = (Vec::new(), Vec::new());
+        for family in families {
+            match skip_reason(*family) {
+                None => enabled.push(*family),
+                Some(reason) => skipped_families.push((*family, reason)),
+            }
+        }
+        let mut timers = profile.timers();
+        // The timers of a program include those of its runtime and its clients, so they reveal no time scale.
+        if Policy::of(scenario).has_processes {
+            timers.clear();
+        }
+        let horizon = SimDuration::from_nanos(baseline.metrics.virtual_time_ns.max(1_000_000));
+        let timeout_margin = timers.iter().max().copied().unwrap_or_default();
+        let timeout_margin = timeout_margin.min(scenario.stop.at).saturating_mul(2);
+        let extended_horizon = match timeout_margin > horizon {
+            true => horizon.saturating_add(timeout_margin),
+            false => horizon,
+        };
+        let max_latency = scenario.network.latency.sampler();
+        // The maximum of a distribution with a long tail is not a latency with which a protocol can make progress.
+        let max_latency = max_latency.map_or(SimDuration::ZERO, |it| {
+            it.upper_bound().min(percentile(&it, 98).saturating_mul(2))
+        });
+        let mut already_faulty: Vec<u32> = baseline.faulty_nodes.iter().map(|it| it.0).collect();
+        if overrides_tolerance || already_faulty.len() > max_faulty as usize {
+            already_faulty.clear();
+        }
+        let mut chaos = Chaos {
+            settings: settings.clone(),
+            varies_settings: false,
+            families: enabled,
+            skipped_families,
+            nodes,
+            max_faulty,
+            already_faulty,
+            overrides_tolerance,
+            baseline_exceeds_tolerance: baseline.too_many_faulty.is_some(),
+            faulty_range: tolerance
+                .map_or(FaultTolerance::ANY_NODE, |tolerance| tolerance.faultable_nodes),
+            horizon,
+            extended_horizon,
+            extended_stop: (!is_black_box && scenario.stop.at < extended_horizon.saturating_mul(2))
+                .then(|| recovery_time(scenario).saturating_add(extended_horizon)),
+            event_limit: (baseline.metrics.events.saturating_mul(30) + 10_000)
+                .min(scenario.stop.events),
+            latency_bound: max_latency.clamp(SimDuration::from_micros(1), horizon),
+            has_link_overrides: !scenario.network.overrides.is_empty(),
+            writes: 0,
+            sends_max: profile.nodes.values().map(|it| it.sends).max().unwrap_or_default(),
+            effects_max: profile.nodes.values().map(|it| it.effects).max().unwrap_or_default(),
+            activity: Arc::new(profile.nodes),
+            is_fair_loss: !scenario.links.is_assumed(),
+            kinds: Vec::new(),
+            marks: Vec::new(),
+            unseen_kinds: scenario.protocol.entry.own_message_kinds().unwrap_or_default(),
+            timers,
+            payloads: workload_payloads(scenario),
+            timed_faults: is_black_box.then(|| TimedFaults::new(scenario, &baseline)),
+            hosting_error: baseline.hosting_error().map(str::to_owned),
+        };
+        chaos.learn(scenario, &baseline);
+        for number in (0..faulty_runs).take_while(|_| baseline.panicked.is_none()) {
+            let mut faulty = scenario.clone();
+            chaos.apply(chaos.generate_profiled_run(number), scenario, &mut faulty);
+            let run = Replications::checking(faulty, CheckSelection::NONE).run();
+            chaos.learn(scenario, &run);
+        }
+        if chaos.writes == 0
+            && !scenario.declares_disk()
+            && chaos.families.contains(&FaultFamily::Disks)
+        {
+            chaos.families.retain(|it| *it != FaultFamily::Disks);
+            chaos
+                .skipped_families
+                .push((FaultFamily::Disks, "the protocol does not write to disk"));
+        }
+        chaos
+    }
+
+    pub(super) fn with_extended_horizon(&self) -> Chaos {
+        Chaos { horizon: self.extended_horizon, ..self.clone() }
+    }
+
+    /// Adds the message kinds, the marks and the writes of a run.
+    fn learn(&mut self, scenario: &Scenario, run: &Run) {
+        let add = |all: &mut Vec<(&'static str, u64)>, name, count: u64| match all
+            .binary_search_by_key(&name, |it| it.0)
+        {
+            Ok(index) => all[index].1 = all[index].1.max(count),
+            Err(index) => all.insert(index, (name, count)),
+        };
+        let counters = &run.metrics.counters;
+        for (kind, count) in counters.kinds.iter().filter(|(_, count)| count.to_others > 0) {
+            add(&mut self.kinds, kind, count.to_others);
+            self.unseen_kinds.retain(|it| *it != kind);
+        }
+        // The parser rejects a trigger on an undeclared mark.
+        let declared = scenario.protocol.entry.mark_names();
+        for (name, mark) in run.marks.iter().filter(|(name, _)| declared.contains(name)) {
+            add(&mut self.marks, name, mark.count);
+        }
+        self.writes = self.writes.max(counters.writes);
+    }
+
+    /// Makes the search vary protocol settings and workloads in addition to faults. It samples the settings that the
+    /// scenario leaves unset, and adds operations to the workload.
+    #[must_use]
+    pub fn vary_settings(mut self) -> Chaos {
+        self.varies_settings = true;
+        self
+    }
+
+    /// Returns the requested fault families that do not apply to this scenario, each with the reason.
+    #[must_use]
+    pub fn skipped_families(&self) -> &[(FaultFamily, &'static str)] {
+        &self.skipped_families
+    }
+
+    /// Returns the fault families that are injected.
+    #[must_use]
+    pub fn families(&self) -> &[FaultFamily] {
+        &self.families
+    }
+
+    /// Returns whether any profiled run wrote to disk.
+    #[must_use]
+    pub const fn writes_to_disk(&self) -> bool {
+        self.writes > 0
+    }
+
+    /// Removes the random crashes that made more nodes faulty than the protocol tolerates, because others had not recovered yet, and
+    /// the aimed faults of a black box that started too late.
+    /// Returns whether `scenario` has changed, so that its `run` must be repeated.
+    pub(super) fn remove_excess_faults(
+        &self,
+        base: &Scenario,
+        scenario: &mut Scenario,
+        run: &Run,
+    ) -> bool {
+        let first = base.fixed_fault_count();
+        let excess = run
+            .excess_crashes
+            .iter()
+            .map(|it| *it as usize)
+            .filter(|it| *it >= first && !self.overrides_tolerance);
+        let listed = &run.faults[run.faults.len().saturating_sub(scenario.faults.len())..];
+        let late = (first..listed.len()).filter(|it| {
+            let is_aimed = matches!(scenario.faults[*it].trigger, Some(TriggerSpec::When(_)));
+            is_aimed && self.timed_faults.as_ref().is_some_and(|timed| timed.is_late(&listed[*it]))
+        });
+        let excess = BTreeSet::from_iter(excess.chain(late));
+        excess.iter().rev().for_each(|it| drop(scenario.faults.remove(*it)));
+        for (index, fault) in
+            scenario.faults.iter_mut().enumerate().skip(first).filter(|_| !excess.is_empty())
+        {
+            (fault.index, fault.text) = (index, String::new());
+        }
+        !excess.is_empty()
+    }
+
+    /// Returns whether no fault family applies.
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.families.is_empty()
+    }
+
+    /// Returns whether the run counts as a test of the protocol.
+    ///
+    /// A run does not count if the scenario's faults and the injected faults together exceed the protocol's fault
+    /// tolerance. This can happen if a fault of the scenario hits other nodes than in the baseline run.
+    pub(super) fn is_within_fault_model(&self, run: &Run) -> bool {
+        self.overrides_tolerance || self.baseline_exceeds_tolerance || run.too_many_faulty.is_none()
+    }
+
+    /// Turns `scenario`, a copy of `base` or an earlier run of it, into the run for its seed. Random faults replace
+    /// `Chaos(..)`. Returns whether the result is known to be valid, so that the parser need not check it.
+    pub(super) fn inject(&self, base: &Scenario, scenario: &mut Scenario) -> bool {
+        self.apply(self.generate(scenario.seed), base, scenario)
+    }
+
+    fn apply(
+        &self,
+        mut perturbation: Perturbation,
+        base: &Scenario,
+        scenario: &mut Scenario,
+    ) -> bool {
+        scenario.stop.events = self.event_limit;
+        for (name, _) in base.protocol.entry.info.unsupported_faults {
+            perturbation.faults.retain(|it| it.kind.name() != *name);
+        }
+        // A fault can start just before the horizon, and deadlines only run after it has ended.
+        let durations = perturbation.faults.iter().filter_map(|it| match it.end {
+            FaultDuration::For(duration) => Some(duration),
+            _ => None,
+        });
+        let overhang = durations.max().filter(|_| {
+            base.expect.iter().any(|it| matches!(it.kind, AssertionKind::Eventually { .. }))
+        });
+        scenario.stop.at = self
+            .extended_stop
+            .map_or(base.stop.at, |it| it.saturating_add(overhang.unwrap_or_default()));
+        let is_valid = perturbation.is_always_valid(base);
+        perturbation.apply(base, scenario);
+        is_valid
+    }
+}
+
+/// Returns how long a run continues after the last fault: long enough for every liveness deadline to expire.
+fn recovery_time(scenario: &Scenario) -> SimDuration {
+    let enabled = scenario.expect.iter().filter(|it| it.is_enabled());
+    let deadlines = enabled.filter_map(|assertion| match assertion.kind {
+        AssertionKind::Eventually { within, .. } => Some(within),
+        _ => None,
+    });
+    deadlines.fold(scenario.stop.at, SimDuration::max)
+}
+
+/// Returns the distinct string arguments of the workload's operations.
+fn workload_payloads(scenario: &Scenario) -> Vec<String> {
+    let (tree, mut all) = (scenario.tree(), BTreeSet::new());
+    let entries = tree.field("workload").into_iter().flat_map(RonValue::children);
+    let mut values: Vec<&RonValue> = entries.filter_map(|it| it.field("do")).collect();
+    while let Some(value) = values.pop() {
+        all.extend(value.as_string());
+        values.extend(value.children());
+    }
+    all.into_iter().collect()
+}

@@ -1,0 +1,117 @@
+//! Keeps the shrinker from replacing a failure with an unrelated violation of the same property.
+//!
+//! Almost any property can be violated outside the protocol's fault model. A candidate may therefore leave the fault
+//! model only in the ways in which the original run did.
+
+use std::collections::BTreeSet;
+
+use format::{FaultFamily, Scenario, Timing};
+use kernel::protocol_spec::FaultModel;
+use kernel::time::SimDuration;
+use run::Run;
+
+use super::failure::Failure;
+use super::policy::Policy;
+
+/// The fault families that an explicit schedule imitates when it delays timers and messages.
+const TIMING_FAMILIES: [FaultFamily; 4] =
+    [FaultFamily::Pauses, FaultFamily::Delays, FaultFamily::TargetedDelays, FaultFamily::Clocks];
+
+/// The conditions that a candidate must meet in addition to reproducing the failure.
+#[derive(Default)]
+pub(super) struct Constraints {
+    /// Whether timers may fire late: either the protocol guarantees the property regardless of timing, or the original
+    /// scenario already delays timers.
+    pub(super) allows_late_timers: bool,
+    pub(super) policy: Policy,
+    /// Whether the original run exceeded the protocol's fault tolerance.
+    allows_too_many_faulty: bool,
+    /// The number of nodes that each faulty node requires, if the original run had that many and its fault tolerance is a claim
+    /// that does not shrink with the cluster. No protocol tolerates more faulty nodes than that.
+    nodes_per_faulty: usize,
+    /// Whether the property is guaranteed only in fault-free runs, and the original run was one.
+    requires_fault_free_run: bool,
+    /// The marks of the original run. A new warning mark, such as an expired timeout, indicates a different cause.
+    marks: BTreeSet<&'static str>,
+    /// Set if the failure is an obligation that was never met.
+    stall: Option<Stall>,
+}
+
+/// A liveness violation in which an obligation is never met.
+///
+/// A slow network can make a correct protocol miss the same deadline, so a candidate must stall as well.
+struct Stall {
+    property: String,
+    /// The maximum latency of the original network. If the run ends early, a late response looks like a missing one.
+    latency_max: SimDuration,
+}
+
+impl Stall {
+    fn is_reproduced(&self, candidate: &Scenario, run: &Run) -> bool {
+        latency_max(candidate) <= self.latency_max && !is_late(run, &self.property)
+    }
+}
+
+impl Constraints {
+    /// Derives the constraints from the original scenario, its run and its failure.
+    pub(super) fn new(scenario: &Scenario, run: &Run, failure: &Failure) -> Constraints {
+        let protocol = &scenario.protocol;
+        let is_fault_free_only =
+            protocol.entry.info.fault_free_only.contains(&failure.property.as_str());
+        let is_excluded = |family| scenario.fault_assumptions().exclusion_reason(family).is_some();
+        let relies_on_timing = is_fault_free_only || TIMING_FAMILIES.into_iter().any(is_excluded);
+        Constraints {
+            allows_late_timers: !relies_on_timing || delays_timers(scenario),
+            policy: Policy::of(scenario),
+            allows_too_many_faulty: run.too_many_faulty.is_some(),
+            nodes_per_faulty: Some(match scenario.fault_model() {
+                FaultModel::Byzantine => 3,
+                _ if scenario.stated_fault_model.is_some_and(|it| it.max_faulty.is_some()) => 2,
+                _ => 0,
+            })
+            .filter(|it| it * run.faulty_nodes.len() < scenario.nodes as usize)
+            .unwrap_or_default(),
+            requires_fault_free_run: is_fault_free_only && is_fault_free(run),
+            marks: run.marks.keys().copied().collect(),
+            stall: (failure.is_liveness() && !is_late(run, &failure.property)).then(|| Stall {
+                property: failure.property.clone(),
+                latency_max: latency_max(scenario),
+            }),
+        }
+    }
+
+    /// Returns whether the run of a candidate meets the constraints.
+    pub(super) fn allow(&self, candidate: &Scenario, run: &Run) -> bool {
+        let is_new_warning = |name: &&str| {
+            !self.marks.contains(*name) && candidate.protocol.entry.warning_mark(name).is_some()
+        };
+        (self.allows_too_many_faulty || run.too_many_faulty.is_none())
+            && self.nodes_per_faulty * run.faulty_nodes.len() < candidate.nodes as usize
+            && (!self.requires_fault_free_run || is_fault_free(run))
+            && !run.marks.keys().any(is_new_warning)
+            && self.stall.as_ref().is_none_or(|stall| stall.is_reproduced(candidate, run))
+    }
+}
+
+/// Returns whether `property` was violated by an obligation that was met after its deadline.
+fn is_late(run: &Run, property: &str) -> bool {
+    let results = run.assertions.iter().filter(|result| result.subject == property);
+    let mut violations = results.filter_map(|result| result.violation.as_ref());
+    violations.any(|violation| violation.is_late)
+}
+
+fn latency_max(scenario: &Scenario) -> SimDuration {
+    let sampler = scenario.network.latency.sampler();
+    sampler.map_or(SimDuration::MAX, |sampler| sampler.max())
+}
+
+fn is_fault_free(run: &Run) -> bool {
+    run.faults.iter().all(|fault| fault.fired == 0)
+}
+
+/// Returns whether the scenario scripts its timers or has a fault that delays them.
+fn delays_timers(scenario: &Scenario) -> bool {
+    let mut faults = scenario.faults.iter();
+    matches!(scenario.timing, Timing::Scripted { .. })
+        || faults.any(|fault| fault.kind.traits().delays_timers)
+}

@@ -1,0 +1,456 @@
+//! Explores every execution of a scenario within bounds, and turns a counterexample into a scenario.
+
+use std::ops::ControlFlow;
+
+use engine::sim::{
+    Bounds, Counterexample, Evidence, Exploration, ExplorationEnd, ExplorationProgress,
+    ExploreError, FaultDuration, PropertyCoverage, Violated,
+};
+use format::{
+    Assertion, AssertionKind, Code, Diagnostic, DiskAfterCrash, FaultKind, FaultSpec,
+    RequestInterval, RequestSchedule, RonValue, Scenario, SourceSpan,
+};
+use kernel::property::Quiescence;
+use kernel::time::SimDuration;
+use run::{Run, Unexplored, Verdict, explore_engine, may_duplicate, property_assertions};
+
+use super::ScenarioLoader;
+use super::failure::Failure;
+use super::shrink::{MinimizedScenario, run_without_explanations};
+
+/// The number of timer firings unless the user sets a bound.
+const DEFAULT_TIMER_FIRINGS: u8 = 2;
+
+/// The result of one assertion.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum ExploredStatus {
+    /// The property holds in every execution within the bounds.
+    Proven,
+    /// No execution violated the property, but the executions do not cover all cases, for the given reason.
+    Searched(String),
+    /// An execution violates the property.
+    Violated,
+    /// There is no result, for the given reason.
+    Inconclusive(String),
+    /// The assertion applies only to simulated runs, for the given reason.
+    Skipped(&'static str),
+}
+
+/// The results of exploring a scenario.
+#[derive(Debug)]
+pub struct ExploredScenario {
+    /// The overall result.
+    pub verdict: Verdict,
+    /// The size and coverage of the search.
+    pub exploration: Exploration,
+    /// The text and the result of each enabled assertion.
+    pub assertions: Vec<(Assertion, ExploredStatus)>,
+    /// A scenario that reproduces the violation, if there is one and the timed engine confirmed it.
+    pub counterexample: Option<MinimizedScenario>,
+}
+
+/// Returns the smallest bounds that include the scenario's own crashes and restarts. They allow one loss and one
+/// duplicate if the network can lose or duplicate messages.
+#[must_use]
+pub fn default_bounds(scenario: &Scenario) -> Bounds {
+    let count = |needs_restart: bool| {
+        let crashes = scenario.faults.iter().filter_map(|fault| match &fault.kind {
+            FaultKind::Crash { node, .. }
+                if !needs_restart || fault.end != FaultDuration::Forever =>
+            {
+                Some(node.size(scenario.nodes))
+            }
+            _ => None,
+        });
+        u8::try_from(crashes.sum::<u64>()).unwrap_or(u8::MAX)
+    };
+    let network = &scenario.network;
+    let overrides = || network.overrides.iter().map(|it| it.changes.apply_to(network));
+    let channels = || overrides().chain([network.default_channel.clone()]);
+    let has_partition = scenario.faults.iter().any(|fault| fault.kind.traits().is_partition);
+    let may_lose = has_partition && !scenario.links.is_assumed()
+        || channels().any(|it| !it.loss.is_never())
+        || may_corrupt(scenario);
+    Bounds {
+        crashes: count(false),
+        restarts: count(true),
+        losses: may_lose.into(),
+        duplicates: channels().any(|it| !it.duplicate.is_never()).into(),
+        timers: DEFAULT_TIMER_FIRINGS,
+    }
+}
+
+/// Returns whether the network corrupts messages. With a checksum, it then drops them.
+fn may_corrupt(Scenario { network, .. }: &Scenario) -> bool {
+    let overrides = network.overrides.iter().filter_map(|it| it.changes.corrupt);
+    overrides.chain([network.corrupt]).any(|p| !p.is_never())
+}
+
+/// Returns whether the seed determines which requests are issued, and not only when.
+fn has_random_workload(scenario: &Scenario) -> bool {
+    scenario.workload.iter().any(|job| {
+        job.node.static_ranges(scenario.nodes).is_none()
+            || matches!(
+                job.schedule,
+                RequestSchedule::Repeated {
+                    every: RequestInterval::Random(_) | RequestInterval::Poisson(_),
+                    ..
+                }
+            )
+    })
+}
+
+/// Explores every execution of a scenario within `bounds`, starting after event `from` of its simulated run. If `from`
+/// is 0, the exploration starts before the nodes boot. `progress` is called regularly and can stop the exploration.
+///
+/// # Errors
+/// Returns a diagnostic if the scenario has a feature that the explorer does not support, or if the run has fewer than
+/// `from` events.
+pub fn explore(
+    loader: ScenarioLoader<'_>,
+    scenario: &Scenario,
+    from: u64,
+    bounds: Bounds,
+    progress: &mut dyn FnMut(ExplorationProgress) -> ControlFlow<()>,
+) -> Result<ExploredScenario, Box<Diagnostic>> {
+    let span = scenario.spans.protocol.expect("a scenario should have a protocol");
+    check_support(scenario, span, from, bounds)?;
+    let mut tree = scenario.tree();
+    if let Some(stop) = tree.field_mut("stop") {
+        stop.set("when", RonValue::Default(Box::new(RonValue::Leaf("Quiescent".to_owned()))));
+    }
+    if from == 0 {
+        for name in ["faults", "expect_violation"] {
+            tree.set(name, RonValue::Default(Box::new(RonValue::List(Vec::new()))));
+        }
+        // Protocols filter duplicates only if the network can produce them.
+        if let Some(network) =
+            tree.field_mut("network").filter(|_| bounds.duplicates > 0 && !may_duplicate(scenario))
+        {
+            network.set("duplicate", RonValue::Leaf("0.01".to_owned()));
+        }
+    }
+    let explored = loader.read(&tree);
+    let mut explored = explored
+        .ok_or_else(|| unsupported(span, "the scenario is invalid without its faults", ""))?;
+    let assertions = explored.expect.clone();
+    explored.expect.retain(|assertion| skip_reason(assertion).is_none());
+    let exploration = match explore_engine(&explored, from, bounds, progress) {
+        Ok(exploration) => exploration,
+        Err(Unexplored::Failed(message)) => {
+            return Err(Box::new(unsupported(span, "its code cannot run", "").note(message)));
+        }
+        Err(Unexplored::Unsupported(error)) => {
+            return Err(unsupported(span, &error.to_string(), help_for(error)));
+        }
+        Err(Unexplored::RunEnded(events)) => {
+            let reason = format!("the run ends after event {events}");
+            return Err(unsupported(
+                span,
+                &reason,
+                "`stormglass trace --numbers` prints the event numbers",
+            ));
+        }
+    };
+    let is_proof = from == 0 && exploration.end == ExplorationEnd::Complete;
+    let own_run = is_proof.then(|| run_without_explanations(scenario, false));
+    let bounds =
+        Bounds { losses: if exploration.is_reduced { u8::MAX } else { bounds.losses }, ..bounds };
+    let gap = |assertion: &Assertion| coverage_gap(scenario, own_run.as_ref()?, bounds, assertion);
+    Ok(evaluate(loader, &explored, &assertions, exploration, &gap))
+}
+
+/// Returns the best status that an assertion can have, if `bounds` exclude some executions of the scenario.
+fn coverage_gap(
+    scenario: &Scenario,
+    own_run: &Run,
+    bounds: Bounds,
+    assertion: &Assertion,
+) -> Option<ExploredStatus> {
+    let blocks_forever = |fault: &&FaultSpec| {
+        fault.end == FaultDuration::Forever && fault.kind.traits().is_partition
+    };
+    if let (Some(fault), AssertionKind::Eventually { .. }) =
+        (scenario.faults.iter().find(blocks_forever), &assertion.kind)
+    {
+        return Some(ExploredStatus::Inconclusive(format!(
+            "faults[{}] is not covered: it never ends, but every explored delay does",
+            fault.index
+        )));
+    }
+    if own_run.panicked.is_some()
+        || own_run.assertions.iter().any(|it| it.text == assertion.text && it.is_violation())
+    {
+        return Some(ExploredStatus::Inconclusive("`stormglass run` fails, with a deadline or an execution that these bounds do not cover".to_owned()));
+    }
+    let needed = default_bounds(scenario);
+    let can_lose_more = !scenario.links.is_assumed() && bounds.losses < u8::MAX;
+    let exceeds_bounds = |fault: &&FaultSpec| match fault.kind {
+        FaultKind::Crash { .. } => {
+            fault.repetition.is_some()
+                || bounds.crashes < needed.crashes
+                || bounds.restarts < needed.restarts && fault.end != FaultDuration::Forever
+        }
+        _ => can_lose_more && fault.kind.traits().is_partition,
+    };
+    let listed =
+        scenario.faults.iter().find(exceeds_bounds).map(|it| format!("faults[{}]", it.index));
+    // The bounds limit the number of random losses and duplicates, but must allow at least one.
+    let counters = &own_run.metrics.counters;
+    let is_excluded = bounds.losses == 0
+        && (needed.losses > 0 || counters.lost + counters.overflowed > 0)
+        || bounds.duplicates < needed.duplicates;
+    let fault = listed.or_else(|| is_excluded.then(|| "a fault of `network`".to_owned()))?;
+    Some(ExploredStatus::Searched(format!("{fault} can exceed these bounds")))
+}
+
+fn unsupported(span: SourceSpan, reason: &str, help: &str) -> Box<Diagnostic> {
+    let diagnostic =
+        Diagnostic::error(Code::S106, span, format!("cannot explore this scenario: {reason}"));
+    Box::new(match help {
+        "" => diagnostic,
+        help => diagnostic.help(help, Vec::new()),
+    })
+}
+
+const fn help_for(error: ExploreError) -> &'static str {
+    match error {
+        ExploreError::OpaqueState | ExploreError::TooManyChoices(_) => {
+            "use `stormglass check --chaos` instead"
+        }
+        ExploreError::ClosedLoop => "list a few requests with `at`",
+        ExploreError::TooManyNodes => "use three to five nodes",
+        ExploreError::TooManyRequests => "use a few requests, for example with `count: 2`",
+        ExploreError::MixedOrdering => "set `fifo` only in `network`, not in `network.between`",
+        ExploreError::FaultyNode(_) => "start from an event before that fault",
+    }
+}
+
+/// Rejects the assertions, faults and bounds for which a result would be misleading.
+fn check_support(
+    scenario: &Scenario,
+    span: SourceSpan,
+    from: u64,
+    bounds: Bounds,
+) -> Result<(), Box<Diagnostic>> {
+    for (index, name, _) in property_assertions(scenario) {
+        if scenario.protocol.entry.property(name).is_some_and(|it| it.is_timed) {
+            let reason = format!("`{name}` is a timing property, but an exploration has no time");
+            return Err(unsupported(scenario.expect[index].span, &reason, "remove this assertion"));
+        }
+    }
+    if !scenario.network.checksum && may_corrupt(scenario) {
+        let span = scenario.spans.corrupt.unwrap_or(span);
+        return Err(unsupported(span, "corrupted messages are not explored", "remove `corrupt`"));
+    }
+    if scenario.interleaving.is_some() {
+        return Err(unsupported(
+            span,
+            "it is a counterexample",
+            "explore the original scenario; for `--from`, pass the directory of its run instead of `latest`",
+        ));
+    }
+    if scenario.links.is_assumed() && (bounds.losses > 0 || bounds.duplicates > 0) {
+        let reason = format!("{} links neither lose nor duplicate messages", scenario.links);
+        return Err(unsupported(
+            span,
+            &reason,
+            "use `--set links=FairLoss`, or `Weaker(FairLoss)` if the protocol needs stronger links",
+        ));
+    }
+    if from > 0 && bounds.duplicates > 0 && !may_duplicate(scenario) {
+        return Err(unsupported(
+            span,
+            "the nodes of this run do not expect duplicates",
+            "run it with `network.duplicate`",
+        ));
+    }
+    for fault in scenario.faults.iter().filter(|_| from == 0) {
+        let is_covered = match &fault.kind {
+            FaultKind::Crash { disk, .. } => *disk == DiskAfterCrash::Durable,
+            // Every order of steps is explored, which includes all delays.
+            kind => kind.traits().delays_receipt || kind.traits().is_partition,
+        };
+        if !is_covered {
+            let reason = match &fault.kind {
+                FaultKind::Crash { .. } => "the loss of a disk is not explored".to_owned(),
+                FaultKind::Chaos { .. } => {
+                    "`Chaos` is for `check`; set the bounds with `--crashes` and `--losses`"
+                        .to_owned()
+                }
+                kind => format!("`{}` faults are not explored", kind.name()),
+            };
+            let help = format!("remove the fault with `--without 'faults[{}]'`", fault.index);
+            return Err(unsupported(fault.span, &reason, &help));
+        }
+    }
+    Ok(())
+}
+
+/// Returns the result of each of the `assertions`, of which `scenario` has only those that were explored.
+fn evaluate(
+    loader: ScenarioLoader<'_>,
+    scenario: &Scenario,
+    assertions: &[Assertion],
+    exploration: Exploration,
+    gap: &dyn Fn(&Assertion) -> Option<ExploredStatus>,
+) -> ExploredScenario {
+    let checked: Vec<&Assertion> =
+        property_assertions(scenario).map(|(index, ..)| &scenario.expect[index]).collect();
+    let found = match &exploration.end {
+        ExplorationEnd::Violated(counterexample) => Some(counterexample),
+        _ => None,
+    };
+    let violated = found.and_then(|found| match found.violated {
+        Violated::Property(position) => Some(checked[position as usize]),
+        Violated::Panic => None,
+    });
+    let counterexample = found.and_then(|found| confirm(loader, scenario, found, violated));
+    let enabled = assertions.iter().filter(|it| it.is_enabled());
+    let assertions: Vec<_> = enabled
+        .map(|assertion| {
+            let status =
+                match (skip_reason(assertion), checked.iter().position(|it| *it == assertion)) {
+                    (Some(reason), _) => ExploredStatus::Skipped(reason),
+                    (None, None) => ExploredStatus::Inconclusive(
+                        "it can be checked only in a simulated run".to_owned(),
+                    ),
+                    _ if violated == Some(assertion) && counterexample.is_some() => {
+                        ExploredStatus::Violated
+                    }
+                    _ if violated == Some(assertion) => ExploredStatus::Inconclusive(
+                        "found a violation that the simulator did not reproduce".to_owned(),
+                    ),
+                    _ if exploration.end != ExplorationEnd::Complete => {
+                        ExploredStatus::Inconclusive(
+                            "no violation before the exploration stopped".to_owned(),
+                        )
+                    }
+                    (None, Some(position)) => {
+                        match status(&exploration, assertion, &exploration.coverage[position]) {
+                            ExploredStatus::Proven if has_random_workload(scenario) => {
+                                ExploredStatus::Searched(format!(
+                                    "the workload is random, and only seed {} was used",
+                                    scenario.seed
+                                ))
+                            }
+                            ExploredStatus::Proven if scenario.topology.is_random() => {
+                                ExploredStatus::Searched(format!(
+                                    "the topology is random, and only seed {} was used",
+                                    scenario.seed
+                                ))
+                            }
+                            status => status,
+                        }
+                    }
+                };
+            let status = match status {
+                ExploredStatus::Proven | ExploredStatus::Searched(_) => {
+                    gap(assertion).unwrap_or(status)
+                }
+                status => status,
+            };
+            (assertion.clone(), status)
+        })
+        .collect();
+    let mut statuses = assertions.iter().map(|(_, status)| status);
+    let holds = |status: &ExploredStatus| {
+        matches!(status, ExploredStatus::Proven | ExploredStatus::Searched(_))
+    };
+    let passes = statuses.clone().any(holds)
+        && statuses.all(|it| holds(it) || matches!(it, ExploredStatus::Skipped(_)));
+    ExploredScenario {
+        verdict: match (&counterexample, violated) {
+            (Some(_), Some(_)) => Verdict::Fail,
+            (Some(_), None) => Verdict::Panicked,
+            (None, _) if passes => Verdict::Pass,
+            (None, _) => Verdict::Inconclusive,
+        },
+        exploration,
+        assertions,
+        counterexample,
+    }
+}
+
+fn skip_reason(assertion: &Assertion) -> Option<&'static str> {
+    match &assertion.kind {
+        AssertionKind::Eventually { property, .. } if property == Quiescence::INFO.name => {
+            Some("infinite executions are not detected")
+        }
+        AssertionKind::Always { .. } | AssertionKind::Eventually { .. } => None,
+        AssertionKind::Sometimes { .. } | AssertionKind::Outputs(_) => {
+            Some("only `always` and `eventually` are explored")
+        }
+        AssertionKind::Metric { .. } | AssertionKind::Recovery { .. } => {
+            Some("metrics need a simulated run")
+        }
+    }
+}
+
+/// Returns the status of a property that no state violated.
+fn status(
+    exploration: &Exploration,
+    assertion: &Assertion,
+    coverage: &PropertyCoverage,
+) -> ExploredStatus {
+    let is_liveness = matches!(assertion.kind, AssertionKind::Eventually { .. });
+    let evidence = match is_liveness {
+        true => &coverage.quiescent_states,
+        false => (&coverage.all_states).max(&coverage.quiescent_states),
+    };
+    let inconclusive = |reason: &str| ExploredStatus::Inconclusive(reason.to_owned());
+    match evidence {
+        _ if is_liveness && exploration.quiescent_states == 0 => {
+            inconclusive("no state is quiescent within these bounds")
+        }
+        Evidence::Undecided(reason) => inconclusive(reason),
+        Evidence::NotExercised => inconclusive("not exercised within these bounds"),
+        Evidence::Held if is_liveness && exploration.reached_timer_bound => inconclusive(
+            "executions that need more timer firings to become quiescent are not covered",
+        ),
+        Evidence::Held if exploration.reads_clock => {
+            ExploredStatus::Searched("the nodes read their clocks".to_owned())
+        }
+        Evidence::Held => match exploration.sampled_duration {
+            Some(label) => ExploredStatus::Searched(format!(
+                "the sampled duration `{label}` affects the state"
+            )),
+            None => ExploredStatus::Proven,
+        },
+    }
+}
+
+/// Writes a counterexample into the scenario, and returns the result if the timed engine reproduces the violation.
+/// `violated` is `None` for a panic.
+fn confirm(
+    loader: ScenarioLoader<'_>,
+    scenario: &Scenario,
+    counterexample: &Counterexample,
+    violated: Option<&Assertion>,
+) -> Option<MinimizedScenario> {
+    let mut tree = scenario.tree();
+    let after = RonValue::Leaf(counterexample.after.to_string());
+    let after = (counterexample.after > 0).then_some(("after", after));
+    let fields = after.into_iter().chain([("steps", RonValue::texts(&counterexample.steps))]);
+    tree.set("interleaving", RonValue::Struct(String::new(), fields.collect()));
+    tree.set("expect_violation", RonValue::Default(Box::new(RonValue::List(Vec::new()))));
+    if let Some(assertion) = violated {
+        tree.set("expect", RonValue::texts(&[&assertion.text]));
+    }
+    let mut end = SimDuration::from_nanos(counterexample.end.as_nanos());
+    if counterexample.is_quiescent {
+        end = end.saturating_add(scenario.stop.at);
+    } else {
+        tree.field_mut("stop")?.set("when", RonValue::Leaf("Never".to_owned()));
+    }
+    tree.field_mut("stop")?.set("at", RonValue::text(&end.to_string()));
+    let run = run_without_explanations(&loader.read(&tree)?, false);
+    let failure = Failure::from_run(&run).into_iter().next()?;
+    (run.panicked.is_none() == violated.is_some()).then(|| MinimizedScenario {
+        runs: 1,
+        deliveries: run.metrics.counters.received,
+        is_minimal: true,
+        failure,
+        tree: tree.without_defaults(),
+    })
+}

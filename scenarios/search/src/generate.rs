@@ -1,0 +1,571 @@
+//! Generates the random faults of a run: a few faults from a random subset of the families, a fault storm, or rounds of faults.
+
+use format::{
+    BehaviorSpec, Delay, DelayedMessage, DiskAfterCrash, Drift, FaultDefinition, FaultFamily,
+    FaultKind, LostReceivers, MessageSelector, NodeSet, Offset, Probability, Repetition,
+    ResumeOrder, Skew, TriggerEvent, TriggerSpec,
+};
+use kernel::id::NodeId;
+use kernel::time::SimDuration;
+
+use super::chaos::Chaos;
+use super::perturbation::{LinkLatency, Perturbation};
+use super::rng::FaultRng;
+
+/// The shares of the runs that have rounds of faults, and a fault storm. The others have a few faults. Each kind of run finds
+/// bugs that the other two miss.
+const ROUNDS_PERCENT: u64 = 35;
+const STORMS_PERCENT: u64 = 40;
+
+/// Maximum number of nodes that are assigned a priority.
+const PRIORITIZED_NODES_MAX: u32 = 5;
+
+impl Chaos {
+    /// Generates the faults of a run.
+    pub(super) fn generate(&self, run: u64) -> Perturbation {
+        let mut rng = FaultRng::new(run, 2);
+        if let Some(timed) = &self.timed_faults {
+            return timed.generate(&self.families, &mut rng);
+        }
+        if self.extended_horizon > self.horizon && rng.one_in(2) {
+            return self.with_extended_horizon().generate_within_horizon(run, &mut rng);
+        }
+        self.generate_within_horizon(run, &mut rng)
+    }
+
+    /// Selects the receivers that get none of a crashed node's undelivered messages: none, all or a random subset.
+    fn lost_receivers(&self, rng: &mut FaultRng) -> LostReceivers {
+        LostReceivers(match rng.below(3) {
+            0 => None,
+            1 => Some(NodeSet::All),
+            _ => {
+                let nodes: Vec<u32> = (0..self.nodes).filter(|_| rng.one_in(2)).collect();
+                (!nodes.is_empty()).then_some(NodeSet::List(nodes))
+            }
+        })
+    }
+
+    fn generate_within_horizon(&self, run: u64, rng: &mut FaultRng) -> Perturbation {
+        let choice = rng.below(100);
+        if choice < ROUNDS_PERCENT
+            && let Some(perturbation) = self.generate_rounds(rng)
+        {
+            return perturbation;
+        }
+        let storm = (ROUNDS_PERCENT..ROUNDS_PERCENT + STORMS_PERCENT)
+            .contains(&choice)
+            .then(|| self.generate_storm(rng))
+            .flatten();
+        let mut perturbation = storm.unwrap_or_else(|| self.generate_few_faults(run));
+        for fault in &mut perturbation.faults {
+            if let FaultKind::Crash { loses: loses @ LostReceivers(None), .. } = &mut fault.kind {
+                *loses = self.lost_receivers(rng);
+            }
+        }
+        perturbation
+    }
+
+    fn generate_few_faults(&self, run: u64) -> Perturbation {
+        let mut rng = FaultRng::new(run, 0);
+        let mut families = self.families.clone();
+        families.retain(|_| rng.one_in(2));
+        if families.is_empty() && !self.families.is_empty() {
+            families.push(*rng.choose(&self.families));
+        }
+        let mut perturbation = Perturbation::default();
+        let faulty_nodes = self.select_faulty_nodes(&mut rng);
+        for family in families {
+            self.generate_family(family, &faulty_nodes, &mut rng, &mut perturbation);
+        }
+        perturbation
+    }
+
+    /// Gives all messages a random latency until the global stabilization time.
+    pub(super) fn delay_all(&self, rng: &mut FaultRng, perturbation: &mut Perturbation) {
+        let max = match self.timers.is_empty() || rng.one_in(4) {
+            true => self.random_duration(rng),
+            false => {
+                let quarter = rng.choose(&self.timers).as_nanos() / 4;
+                round_duration((quarter * (1 + rng.below(6))).max(1))
+            }
+        };
+        perturbation.latency = Some(up_to(max));
+        perturbation.stabilization = Some((self.horizon, self.latency_bound));
+    }
+
+    /// Selects the nodes that may be faulty in this run. Together with `already_faulty`, they are at most `max_faulty`.
+    fn select_faulty_nodes(&self, rng: &mut FaultRng) -> Vec<u32> {
+        let count = match self.max_faulty {
+            0 => 0,
+            max_faulty => 1 + rng.below(max_faulty.into()),
+        };
+        let mut all: Vec<u32> =
+            (self.faulty_range.0..=self.faulty_range.1.min(self.nodes - 1)).collect();
+        let mut spare = self.max_faulty as usize - self.already_faulty.len();
+        let selected = (0..count).map_while(|_| {
+            if spare == 0 {
+                all.retain(|node| self.already_faulty.contains(node));
+            }
+            let node = (!all.is_empty()).then(|| all.swap_remove(rng.index(&all)))?;
+            spare -= usize::from(!self.already_faulty.contains(&node));
+            Some(node)
+        });
+        selected.collect()
+    }
+
+    fn generate_family(
+        &self,
+        family: FaultFamily,
+        faulty_nodes: &[u32],
+        rng: &mut FaultRng,
+        perturbation: &mut Perturbation,
+    ) {
+        let faults = &mut perturbation.faults;
+        let count = 1 + rng.below(3);
+        match family {
+            FaultFamily::Crashes => {
+                let chain =
+                    if rng.one_in(3) { self.crash_chain(faulty_nodes, rng) } else { Vec::new() };
+                let others = &faulty_nodes[chain.len()..];
+                faults.extend(chain);
+                faults.extend(
+                    others
+                        .iter()
+                        .map(|node| crash(NodeSet::One(*node)).starting(self.node_trigger(rng))),
+                );
+            }
+            FaultFamily::Restarts => {
+                for _ in 0..count {
+                    let (trigger, duration) = (self.node_trigger(rng), self.random_duration(rng));
+                    let node = self.random_target(&trigger, rng);
+                    let may_fail = matches!(&node, NodeSet::One(id) if faulty_nodes.contains(id));
+                    let disk = match self.overrides_tolerance && may_fail && rng.one_in(2) {
+                        true => DiskAfterCrash::Lost,
+                        false => DiskAfterCrash::Durable,
+                    };
+                    let fault = FaultDefinition::new(FaultKind::Crash {
+                        node,
+                        disk,
+                        loses: LostReceivers(None),
+                    });
+                    faults.push(fault.starting(trigger).lasting(duration));
+                }
+            }
+            FaultFamily::Partitions => {
+                faults.extend((0..count).map(|_| self.partition(faulty_nodes, rng)));
+            }
+            FaultFamily::Pauses => {
+                for _ in 0..count {
+                    let (trigger, duration) = (self.node_trigger(rng), self.random_duration(rng));
+                    let node = self.random_target(&trigger, rng);
+                    faults.push(pause(node).starting(trigger).lasting(duration));
+                }
+            }
+            FaultFamily::Delays => {
+                // Delay either all messages or only those on a few links, which reorders them relative to the others.
+                if rng.one_in(2) {
+                    return self.delay_all(rng, perturbation);
+                }
+                let links = (0..count).map(|_| {
+                    let from = rng.node(self.nodes);
+                    let to = NodeSet::One(self.other_node(from, rng));
+                    let latency = up_to(self.random_duration(rng));
+                    LinkLatency { from, to, latency }
+                });
+                perturbation.links = links.collect();
+                perturbation.stabilization = Some((self.horizon, self.latency_bound));
+            }
+            FaultFamily::TargetedDelays => {
+                if rng.one_in(2) && !perturbation.changes_links() && !self.has_link_overrides {
+                    perturbation.links = self.random_priorities(rng);
+                }
+                for _ in 0..=count {
+                    self.delay_message(rng, perturbation);
+                }
+            }
+            FaultFamily::Losses => {
+                let choice = match self.is_fair_loss {
+                    true => rng.below(3),
+                    false => 1,
+                };
+                let (loses, duplicates) = (choice != 0, choice != 1);
+                if duplicates {
+                    perturbation.duplicate = Some(rng.probability());
+                }
+                if loses {
+                    faults.push(self.loss(faulty_nodes, rng));
+                }
+            }
+            FaultFamily::Clocks => faults.extend((0..count).map(|_| self.clock_fault(rng))),
+            FaultFamily::Disks => faults.extend(self.disk_fault(faulty_nodes, rng)),
+            FaultFamily::Byzantine => {
+                if rng.one_in(3)
+                    && let Some(collusion) = self.collusion(faulty_nodes, rng)
+                {
+                    return faults.push(collusion);
+                }
+                for node in faulty_nodes {
+                    faults.push(byzantine(NodeSet::One(*node), self.random_behavior(rng)));
+                }
+            }
+        }
+    }
+
+    /// Crashes the first of `nodes` within a multicast that reaches only the second, which crashes within its next multicast,
+    /// and so on. This is the execution from the lower bound of f + 1 rounds (Lynch 1996, section 6.7). The chain ends early at
+    /// a node that has no later multicast in the baseline run.
+    fn crash_chain(&self, nodes: &[u32], rng: &mut FaultRng) -> Vec<FaultDefinition> {
+        let mut previous = None;
+        let link = |(index, &node): (usize, &u32)| {
+            let multicasts = &self.activity.get(&NodeId(node))?.multicasts;
+            let later = &multicasts[multicasts.partition_point(|it| Some(it.0) <= previous)..];
+            let position = if index == 0 {
+                rng.count(1, later.len() as u64) - 1
+            } else {
+                u64::from(rng.one_in(4))
+            };
+            let &(at, sends) = later.get(usize::try_from(position).ok()?)?;
+            previous = Some(at);
+            let reached =
+                nodes.get(index + 1).copied().unwrap_or_else(|| self.other_node(node, rng));
+            let others = Vec::from_iter((0..self.nodes).filter(|it| ![node, reached].contains(it)));
+            let loses = LostReceivers((!others.is_empty()).then_some(NodeSet::List(others)));
+            let kind =
+                FaultKind::Crash { node: NodeSet::One(node), disk: DiskAfterCrash::Durable, loses };
+            Some(
+                FaultDefinition::new(kind)
+                    .starting(TriggerSpec::When(TriggerEvent::AfterSends(sends))),
+            )
+        };
+        nodes.iter().enumerate().map_while(link).collect()
+    }
+
+    /// Generates loss until the horizon, either independent or in bursts. If the user overrode the fault tolerance, a faulty
+    /// node may omit messages instead.
+    fn loss(&self, faulty_nodes: &[u32], rng: &mut FaultRng) -> FaultDefinition {
+        let node = if rng.one_in(3) { NodeSet::All } else { NodeSet::One(rng.node(self.nodes)) };
+        let (p, never) = (rng.probability(), Probability::NEVER);
+        let kind = match rng.below(3) {
+            0 if self.overrides_tolerance && !faulty_nodes.is_empty() => {
+                let (send, receive) = *rng.choose(&[(p, never), (never, p), (p, p)]);
+                FaultKind::Omission { node: NodeSet::One(*rng.choose(faulty_nodes)), send, receive }
+            }
+            1 if self.is_fair_loss => {
+                FaultKind::Degrade { from: node, to: NodeSet::All, loss: p, delay: None }
+            }
+            _ => {
+                let down = self.percent_of_horizon(1 + rng.below(5));
+                let up = self.percent_of_horizon(1 + rng.below(10));
+                let repetition = Repetition {
+                    every: down.saturating_add(up),
+                    until: Some(self.horizon),
+                    count: None,
+                };
+                return FaultDefinition {
+                    repetition: Some(repetition),
+                    ..isolate(node).starting(TriggerSpec::At(SimDuration::ZERO)).lasting(down)
+                };
+            }
+        };
+        FaultDefinition::new(kind).starting(TriggerSpec::At(SimDuration::ZERO)).until(self.horizon)
+    }
+
+    /// Splits at least three nodes into two random groups or, less often, into any number of groups.
+    pub(super) fn random_groups(&self, rng: &mut FaultRng) -> Vec<NodeSet> {
+        let mut nodes: Vec<u32> = (0..self.nodes).collect();
+        let count = if rng.one_in(4) { rng.log_uniform(3, self.nodes.into()) } else { 2 };
+        let mut groups: Vec<Vec<u32>> =
+            (0..count).map(|_| vec![nodes.swap_remove(rng.index(&nodes))]).collect();
+        for node in nodes {
+            let group = rng.index(&groups);
+            groups[group].push(node);
+        }
+        groups.iter_mut().for_each(|group| group.sort());
+        groups.into_iter().map(NodeSet::List).collect()
+    }
+
+    /// Generates a temporary partition. If the user overrode the fault tolerance, a faulty node may also be isolated
+    /// permanently.
+    fn partition(&self, faulty_nodes: &[u32], rng: &mut FaultRng) -> FaultDefinition {
+        let (node, other) = (rng.node(self.nodes), rng.node(self.nodes));
+        let (trigger, duration) = (self.global_trigger(rng), self.random_duration(rng));
+        if self.overrides_tolerance && !faulty_nodes.is_empty() && rng.one_in(2) {
+            return isolate(NodeSet::One(*rng.choose(faulty_nodes))).starting(trigger);
+        }
+        let fault = match rng.below(3) {
+            0 if node != other => FaultDefinition::new(FaultKind::OneWay {
+                from: NodeSet::One(node),
+                to: NodeSet::One(other),
+            }),
+            1 if self.nodes > 2 => {
+                let groups = self.random_groups(rng);
+                FaultDefinition::new(FaultKind::Partition { groups })
+            }
+            _ => isolate(self.random_target(&trigger, rng)),
+        };
+        fault.starting(trigger).lasting(duration)
+    }
+
+    /// Generates a skew, a drift or a step of one node's clock.
+    fn clock_fault(&self, rng: &mut FaultRng) -> FaultDefinition {
+        let node = NodeSet::One(rng.node(self.nodes));
+        let nanos = i64::try_from(self.random_duration(rng).as_nanos()).unwrap_or(i64::MAX);
+        let sign: i32 = *rng.choose(&[1, -1]);
+        let by = Offset::from_nanos(i64::from(sign) * nanos);
+        match rng.below(3) {
+            0 => {
+                let offset = Skew::By(by);
+                FaultDefinition::new(FaultKind::Skew { node, offset })
+            }
+            1 => {
+                let percent = i32::try_from(1 + rng.below(10)).unwrap_or(1);
+                let rate = Drift::Ppm(sign * 10_000 * percent);
+                FaultDefinition::new(FaultKind::Drift { node, rate })
+            }
+            _ => FaultDefinition::new(FaultKind::Step { node, by })
+                .starting(TriggerSpec::At(self.random_time(rng))),
+        }
+    }
+
+    /// Generates a disk fault: temporarily slow disks, or failing writes on a faulty node.
+    ///
+    /// If the user overrode the fault tolerance, a faulty node may also lose writes in a crash.
+    fn disk_fault(&self, faulty_nodes: &[u32], rng: &mut FaultRng) -> Vec<FaultDefinition> {
+        let choice = rng.below(if self.overrides_tolerance { 5 } else { 3 });
+        let faulty_node = faulty_nodes.get(rng.index(faulty_nodes));
+        // A failed write stops the node permanently, so it counts as a crash.
+        let may_stop = self.families.contains(&FaultFamily::Crashes);
+        match (choice, faulty_node.copied().map(NodeSet::One)) {
+            (2, Some(node)) if may_stop => {
+                let p = rng.probability();
+                vec![FaultDefinition::new(FaultKind::FailingDisk { node, p })]
+            }
+            (3 | 4, Some(node)) => {
+                let restart = crash(node.clone());
+                let kind = match choice {
+                    3 => FaultKind::TornWrite { node },
+                    _ => FaultKind::LostWrites { node, writes: 1 + rng.below(3) },
+                };
+                let (trigger, duration) = (self.node_trigger(rng), self.random_duration(rng));
+                let restart = restart.starting(trigger).lasting(duration);
+                vec![FaultDefinition::new(kind), restart]
+            }
+            _ => {
+                let node = match choice {
+                    0 => NodeSet::All,
+                    _ => NodeSet::One(rng.node(self.nodes)),
+                };
+                // A slow write that starts just before the fault ends completes afterward, when liveness deadlines are
+                // already running. Limit the latency so that this write does not use up a deadline.
+                let latency = up_to(self.random_duration(rng).min(self.percent_of_horizon(10)));
+                let fault = FaultDefinition::new(FaultKind::SlowDisk { node, latency });
+                vec![fault.until(self.horizon)]
+            }
+        }
+    }
+
+    /// Generates the behavior of one Byzantine node.
+    fn random_behavior(&self, rng: &mut FaultRng) -> BehaviorSpec {
+        let (other, kinds) = (rng.node(self.nodes), Vec::new());
+        match rng.below(if self.overrides_tolerance { 6 } else { 5 }) {
+            0 => BehaviorSpec::Silent { kinds, to: NodeSet::List(vec![other]) },
+            1 => self.equivocation(rng),
+            2 => BehaviorSpec::Mutate { kinds },
+            3 => BehaviorSpec::Replay { kinds },
+            5 => BehaviorSpec::Forge { sender: NodeId(other) },
+            _ => BehaviorSpec::Delay { by: self.random_duration(rng) },
+        }
+    }
+
+    /// Generates an `Equivocate` behavior, usually with plausible values from the workload.
+    fn equivocation(&self, rng: &mut FaultRng) -> BehaviorSpec {
+        let (kinds, mut values, mut to) = (Vec::new(), None, NodeSet::All);
+        if !self.payloads.is_empty() && rng.below(4) > 0 {
+            values = Some(self.conflicting_values(rng));
+            if rng.below(2) > 0 {
+                to = NodeSet::One(rng.node(self.nodes));
+            }
+        }
+        BehaviorSpec::Equivocate { kinds, values, to }
+    }
+
+    /// Returns a payload from the workload, and the value that a Byzantine node sends instead.
+    fn conflicting_values(&self, rng: &mut FaultRng) -> [String; 2] {
+        let text = rng.choose(&self.payloads);
+        let others = self.payloads.iter().filter(|other| *other != text);
+        let others: Vec<&str> = others.map(String::as_str).chain(["a lie"]).collect();
+        [text.as_str(), *rng.choose(&others)].map(str::to_owned)
+    }
+
+    /// Makes all Byzantine nodes collude by sending the same false value to the same half of the other nodes.
+    ///
+    /// Together they can complete a quorum that none of them could complete alone.
+    fn collusion(&self, faulty_nodes: &[u32], rng: &mut FaultRng) -> Option<FaultDefinition> {
+        let mut deceived: Vec<u32> = (0..self.nodes).collect();
+        deceived.retain(|node| !faulty_nodes.contains(node));
+        if faulty_nodes.len() < 2 || self.payloads.is_empty() || deceived.is_empty() {
+            return None;
+        }
+        for _ in 0..deceived.len() / 2 {
+            let index = rng.index(&deceived);
+            deceived.swap_remove(index);
+        }
+        let sorted = |mut nodes: Vec<u32>| {
+            nodes.sort();
+            NodeSet::List(nodes)
+        };
+        let behavior = BehaviorSpec::Equivocate {
+            kinds: Vec::new(),
+            values: Some(self.conflicting_values(rng)),
+            to: sorted(deceived),
+        };
+        Some(byzantine(sorted(faulty_nodes.to_vec()), behavior))
+    }
+
+    /// Assigns random priorities to nodes, as in probabilistic concurrency testing (Burckhardt et al. 2010).
+    ///
+    /// Messages from a node have a quarter of the latency of messages from the node with the next lower priority. The
+    /// messages that `delay_message` delays play the role of the paper's priority change points.
+    fn random_priorities(&self, rng: &mut FaultRng) -> Vec<LinkLatency> {
+        let mut nodes: Vec<u32> = (0..self.nodes).collect();
+        let mut nanos = self.latency_bound.min(self.percent_of_horizon(10)).as_nanos();
+        let links = (0..self.nodes.min(PRIORITIZED_NODES_MAX)).map(|_| {
+            let (from, to) = (nodes.swap_remove(rng.index(&nodes)), NodeSet::All);
+            let latency = Delay::Fixed(round_duration(nanos.max(1)));
+            nanos /= 4;
+            LinkLatency { from, to, latency }
+        });
+        links.collect()
+    }
+
+    /// Delays one copy of a message, or all copies except one. In the second case, a single node receives the message
+    /// before the others.
+    pub(super) fn delay_message(&self, rng: &mut FaultRng, perturbation: &mut Perturbation) {
+        let from = rng.node(self.nodes);
+        let to = self.other_node(from, rng);
+        let (kind, _) = self.random_kind(rng).unwrap_or_default();
+        // Favor the first messages of a kind, which tend to matter more than later ones.
+        let doublings = rng.below(5);
+        let number = 1 + rng.below(1 << doublings);
+        let extra_delay = self.random_duration(rng);
+        let delays_one_copy = self.nodes < 3 || rng.below(3) > 0;
+        let late = (0..self.nodes)
+            .filter(|other| *other != from && (*other == to) == delays_one_copy)
+            .map(|to| DelayedMessage {
+                message: MessageSelector { from, to, kind: kind.to_owned(), number },
+                extra_delay,
+            });
+        perturbation.late.extend(late);
+    }
+
+    /// Generates a trigger: a time, or an action of the target node.
+    ///
+    /// Most bugs appear when a fault interrupts an operation, often right after a disk write.
+    fn node_trigger(&self, rng: &mut FaultRng) -> TriggerSpec {
+        TriggerSpec::When(match rng.below(7) {
+            0 => TriggerEvent::AfterSends(rng.count(6, self.sends_max)),
+            1 if self.writes > 0 => {
+                TriggerEvent::AfterWrites(rng.count(8, self.writes / u64::from(self.nodes)))
+            }
+            2 => TriggerEvent::AfterEffects(rng.count(20, self.effects_max)),
+            _ => return self.global_trigger(rng),
+        })
+    }
+
+    /// Selects a random node other than `node`.
+    fn other_node(&self, node: u32, rng: &mut FaultRng) -> u32 {
+        (node + 1 + rng.node(self.nodes - 1)) % self.nodes
+    }
+
+    /// Selects the target of a fault: a random node, or whichever node emits the triggering mark, such as a new leader.
+    fn random_target(&self, trigger: &TriggerSpec, rng: &mut FaultRng) -> NodeSet {
+        match trigger {
+            TriggerSpec::When(TriggerEvent::Mark { .. }) if rng.one_in(2) => NodeSet::All,
+            _ => NodeSet::One(rng.node(self.nodes)),
+        }
+    }
+
+    /// Generates a trigger that is not tied to one node: a time, a received message or a mark.
+    fn global_trigger(&self, rng: &mut FaultRng) -> TriggerSpec {
+        let per_node = |total: u64| total / u64::from(self.nodes);
+        let event = match rng.below(4) {
+            0 | 1 => self.random_kind(rng).map(|(kind, total)| TriggerEvent::AfterRecv {
+                kind: kind.to_owned(),
+                count: rng.count(4, per_node(total)),
+            }),
+            2 => self.marks.get(rng.index(&self.marks)).map(|(name, total)| TriggerEvent::Mark {
+                name: (*name).to_owned(),
+                count: rng.count(1, per_node(*total)),
+            }),
+            _ => None,
+        };
+        event.map_or_else(|| TriggerSpec::At(self.random_time(rng)), TriggerSpec::When)
+    }
+
+    /// Returns a message kind and its count in a run. A few of the kinds are those that no profiled run has sent.
+    fn random_kind(&self, rng: &mut FaultRng) -> Option<(&'static str, u64)> {
+        if !self.unseen_kinds.is_empty() && rng.one_in(8) {
+            return Some((*rng.choose(&self.unseen_kinds), 0));
+        }
+        self.kinds.get(rng.index(&self.kinds)).copied()
+    }
+
+    /// Samples a time within the horizon, with a bias toward time zero, when the system is still starting.
+    fn random_time(&self, rng: &mut FaultRng) -> SimDuration {
+        self.percent_of_horizon(rng.below(90) * u64::from(rng.below(6) > 0))
+    }
+
+    /// Samples the duration of a fault.
+    ///
+    /// Half of the samples are close to a timer duration, because most bugs appear when a fault lasts about as long as
+    /// a timeout. The others are roughly log-uniform between the message latency and half the horizon.
+    pub(super) fn random_duration(&self, rng: &mut FaultRng) -> SimDuration {
+        if !self.timers.is_empty() && rng.one_in(2) {
+            let half = rng.choose(&self.timers).as_nanos() / 2;
+            let max = self.horizon.as_nanos();
+            return round_duration((half * (1 + rng.below(8))).clamp(1, max));
+        }
+        let max = (self.horizon.as_nanos() / 2).max(1);
+        let doublings = (max / self.latency_bound.as_nanos().clamp(1, max)).ilog2();
+        let upper = max >> rng.below(u64::from(doublings) + 1);
+        round_duration((upper / 2 + rng.below(upper / 2 + 1)).max(1))
+    }
+
+    /// Returns a percentage of the horizon, rounded down to two significant digits.
+    fn percent_of_horizon(&self, percent: u64) -> SimDuration {
+        round_duration(self.horizon.as_nanos() / 100 * percent)
+    }
+}
+
+/// Returns a crash that keeps the disk.
+pub(super) const fn crash(node: NodeSet) -> FaultDefinition {
+    let disk = DiskAfterCrash::Durable;
+    FaultDefinition::new(FaultKind::Crash { node, disk, loses: LostReceivers(None) })
+}
+
+pub(super) const fn pause(node: NodeSet) -> FaultDefinition {
+    let resume_order = ResumeOrder::InOrder;
+    FaultDefinition::new(FaultKind::Pause { node, resume_order })
+}
+
+pub(super) const fn isolate(node: NodeSet) -> FaultDefinition {
+    FaultDefinition::new(FaultKind::Isolate { node })
+}
+
+fn byzantine(node: NodeSet, behavior: BehaviorSpec) -> FaultDefinition {
+    let behavior = vec![behavior];
+    FaultDefinition::new(FaultKind::Byzantine { node, behavior })
+}
+
+/// Returns the uniform distribution from zero to `max`.
+pub(super) const fn up_to(max: SimDuration) -> Delay {
+    let min = SimDuration::ZERO;
+    Delay::Uniform { min, max }
+}
+
+/// Rounds a duration down to two significant digits.
+pub(super) fn round_duration(nanos: u64) -> SimDuration {
+    let digits = nanos.checked_ilog10().unwrap_or(0);
+    let unit = 10_u64.pow(digits.saturating_sub(1));
+    SimDuration::from_nanos(nanos / unit * unit)
+}

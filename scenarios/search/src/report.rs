@@ -1,0 +1,367 @@
+//! The results of a search, its distinct failures and its verdict.
+//!
+//! Merging the reports of the shards of a search gives the report of the unsharded search.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+
+use derive_more::Display;
+use serde::{Deserialize, Serialize};
+
+use super::{Coverage, Failure, Search, Trial};
+
+/// Number of runs that are shrunk before a failure counts as the same as a known one.
+const MAX_SHRINK_CANDIDATES: usize = 4;
+
+/// The aggregated results of the runs of one scenario.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SearchReport {
+    /// Number of executed runs.
+    pub runs: u64,
+    /// Number of runs with at least one failure.
+    pub failed_runs: u64,
+    /// Number of runs that did not decide some assertion.
+    pub inconclusive_runs: u64,
+    /// Number of runs that were skipped because their faults conflict.
+    pub skipped_runs: u64,
+    /// The lowest number of a run with a failure.
+    pub first_failing_run: Option<u64>,
+    /// The first inconclusive run, and the reason.
+    pub first_inconclusive: Option<(u64, String)>,
+    /// The first run whose third-party code could not run to the end, and the reason. Such a search never passes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub first_hosting_error: Option<(u64, String)>,
+    /// The first run that left the protocol's implied property undecided, and the reason. Such a search never passes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub first_suspect: Option<(u64, String)>,
+    /// Whether the search checks at least one assertion.
+    pub has_assertions: bool,
+    /// The goals that no run reached.
+    pub unreached_goals: Vec<Goal>,
+    /// The number of runs that reached each fault family, message kind and mark.
+    pub coverage: Coverage,
+    /// The faults of the scenario that fired in no run.
+    pub unfired_faults: Vec<String>,
+    /// Each distinct sequence of failures within one run, in ascending order.
+    failure_patterns: Vec<(Vec<Failure>, Occurrences)>,
+}
+
+/// An assertion that only one run of a search needs to satisfy.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Goal {
+    /// The text of the assertion.
+    pub assertion: String,
+    /// Whether the goal is an expected violation, instead of a `sometimes` assertion.
+    pub is_violation: bool,
+}
+
+/// The reason why a search without a failure does not pass.
+#[derive(Clone, Debug, Display, PartialEq, Eq)]
+pub enum InconclusiveReason {
+    /// No run was executed.
+    #[display("no run was executed")]
+    NoRuns,
+    /// The third-party code of this run could not run to the end.
+    #[display("run {_0} ended with an error")]
+    HostingError(u64),
+    /// This run left the protocol's implied property undecided.
+    #[display("run {_0} ended before the system had recovered")]
+    Suspect(u64),
+    /// The search checks no assertion.
+    #[display("no assertion was checked; add one with `--expect`")]
+    NoAssertions,
+    /// Every run was inconclusive.
+    #[display("every run was inconclusive")]
+    AllInconclusive,
+    /// More than this percentage of the runs were inconclusive.
+    #[display(
+        "more than {_0}% of the runs were inconclusive (`--max-inconclusive` sets the limit)"
+    )]
+    TooManyInconclusive(u64),
+    /// No run reached this goal.
+    #[display("no run {} `{}`", if _0.is_violation { "had the expected violation of" } else { "satisfied" }, _0.assertion)]
+    UnreachedGoal(Goal),
+}
+
+/// The runs in which a failure occurred.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Occurrences {
+    /// Number of runs.
+    pub runs: u64,
+    /// The lowest run number.
+    pub first_run: u64,
+    /// The shortest runs, as pairs of event count and run number.
+    shortest_runs: Vec<(u64, u64)>,
+}
+
+/// A main failure, and the failures that occurred only in runs that also had the main failure. All of them usually
+/// have the same cause.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct FailureGroup {
+    /// The main failure.
+    pub failure: Failure,
+    /// The runs that had the main failure.
+    pub occurrences: Occurrences,
+    /// The other failures.
+    pub related_failures: Vec<(Failure, Occurrences)>,
+}
+
+impl SearchReport {
+    /// Returns the report of a search before its first run.
+    #[must_use]
+    pub fn new(search: &Search<'_>) -> SearchReport {
+        let scenario = search.scenario;
+
+        SearchReport {
+            has_assertions: scenario.expect.iter().any(|it| search.checks(it)),
+            unreached_goals: search.goals(),
+            coverage: Coverage::new(search),
+            ..SearchReport::default()
+        }
+    }
+
+    /// Adds the result of a run. Runs must be added in the order of their numbers.
+    pub fn add(&mut self, run: u64, trial: Trial) {
+        self.runs += 1;
+        if let Some(reason) = trial.inconclusive {
+            self.inconclusive_runs += 1;
+            if trial.has_hosting_error {
+                self.first_hosting_error.get_or_insert((run, reason.clone()));
+            }
+            if trial.is_suspect {
+                self.first_suspect.get_or_insert((run, reason.clone()));
+            }
+            self.first_inconclusive.get_or_insert((run, reason));
+        }
+        self.unreached_goals.retain(|it| !trial.reached_goals.contains(&it.assertion));
+        self.coverage.add(&trial.reached);
+        if self.runs == 1 {
+            self.unfired_faults = trial.unfired_faults;
+        } else {
+            self.unfired_faults.retain(|it| trial.unfired_faults.contains(it));
+        }
+        if !trial.failures.is_empty() {
+            self.add_pattern(
+                &trial.failures,
+                &Occurrences {
+                    runs: 1,
+                    first_run: run,
+                    shortest_runs: vec![(trial.events_to_failure, run)],
+                },
+            );
+        }
+    }
+
+    /// Adds the report of another shard of the same search. The order of the shards does not matter.
+    pub fn merge(&mut self, other: &SearchReport) {
+        let skipped_runs = self.skipped_runs.saturating_add(other.skipped_runs);
+        if self.runs == 0 {
+            self.clone_from(other);
+        } else if other.runs > 0 {
+            self.runs = self.runs.saturating_add(other.runs);
+            self.inconclusive_runs = self.inconclusive_runs.saturating_add(other.inconclusive_runs);
+            let both = self.first_inconclusive.iter().chain(&other.first_inconclusive);
+            self.first_inconclusive = both.min().cloned();
+            self.first_hosting_error =
+                self.first_hosting_error.iter().chain(&other.first_hosting_error).min().cloned();
+            self.first_suspect =
+                self.first_suspect.iter().chain(&other.first_suspect).min().cloned();
+            self.unreached_goals.retain(|it| other.unreached_goals.contains(it));
+            self.coverage.merge(&other.coverage);
+            self.unfired_faults.retain(|it| other.unfired_faults.contains(it));
+            for (failures, occurrences) in &other.failure_patterns {
+                self.add_pattern(failures, occurrences);
+            }
+        }
+        self.skipped_runs = skipped_runs;
+    }
+
+    /// Replaces a failure in all runs with the `new` ones, because shrinking has shown that it needs other classes of fault.
+    pub fn reclassify(&mut self, old: &Failure, new: &[Failure]) {
+        self.failed_runs = 0;
+        for (failures, occurrences) in std::mem::take(&mut self.failure_patterns) {
+            let replaced = failures
+                .iter()
+                .flat_map(|it| if it == old { new } else { std::slice::from_ref(it) });
+            self.add_pattern(&Vec::from_iter(replaced.cloned()), &occurrences);
+        }
+    }
+
+    fn add_pattern(&mut self, failures: &[Failure], occurrences: &Occurrences) {
+        self.failed_runs = self.failed_runs.saturating_add(occurrences.runs);
+        let first = self.first_failing_run.unwrap_or(u64::MAX);
+        self.first_failing_run = Some(first.min(occurrences.first_run));
+        let patterns = &mut self.failure_patterns;
+        match patterns.binary_search_by(|(it, _)| it[..].cmp(failures)) {
+            Ok(index) => patterns[index].1.merge(occurrences),
+            Err(index) => patterns.insert(index, (failures.to_vec(), occurrences.clone())),
+        }
+    }
+
+    /// Returns the reason why the search is inconclusive if it found no failure, or `None` if it then passes.
+    /// `max_inconclusive` is the maximum percentage of inconclusive runs.
+    #[must_use]
+    pub fn inconclusive_reason(&self, max_inconclusive: u64) -> Option<InconclusiveReason> {
+        Some(if self.runs == 0 {
+            InconclusiveReason::NoRuns
+        } else if let Some((run, _)) = self.first_hosting_error {
+            InconclusiveReason::HostingError(run)
+        } else if let Some((run, _)) = self.first_suspect {
+            InconclusiveReason::Suspect(run)
+        } else if !self.has_assertions {
+            InconclusiveReason::NoAssertions
+        } else if self.inconclusive_runs == self.runs {
+            InconclusiveReason::AllInconclusive
+        } else if self.inconclusive_runs.saturating_mul(100)
+            > max_inconclusive.saturating_mul(self.runs)
+        {
+            InconclusiveReason::TooManyInconclusive(max_inconclusive)
+        } else {
+            InconclusiveReason::UnreachedGoal(self.unreached_goals.first()?.clone())
+        })
+    }
+
+    /// Groups the failures that occur in the same runs. The groups are sorted by frequency, and then by how early
+    /// their failure occurs within a run.
+    #[must_use]
+    pub fn failure_groups(&self) -> Vec<FailureGroup> {
+        let mut totals: BTreeMap<&Failure, (Occurrences, u64)> = BTreeMap::new();
+        for (failures, occurrences) in &self.failure_patterns {
+            // Two assertions of one property have the same failure, which counts once per run.
+            let mut seen = BTreeSet::new();
+            for (position, failure) in (0..).zip(failures.iter().filter(|it| seen.insert(*it))) {
+                let (_, preceding) = totals
+                    .entry(failure)
+                    .and_modify(|(total, _)| total.merge(occurrences))
+                    .or_insert_with(|| (occurrences.clone(), 0));
+                *preceding = preceding.saturating_add(occurrences.runs.saturating_mul(position));
+            }
+        }
+        let mut totals: Vec<_> = totals.into_iter().collect();
+        totals.sort_by_key(|(_, (total, preceding))| (Reverse(total.runs), *preceding));
+        let mut groups: Vec<FailureGroup> = Vec::new();
+        for (failure, (occurrences, _)) in totals {
+            let failure = failure.clone();
+            // A run that needs the faults of several known failures shows no new class of fault.
+            let is_known = |class| {
+                groups.iter().any(|it| {
+                    it.failure.needs_less_than(&failure) && it.failure.needs.contains(class)
+                })
+            };
+            let is_combination = failure.needs.iter().all(is_known);
+            match groups.iter_mut().find(|it| {
+                self.explains(&it.failure, &failure)
+                    || is_combination && it.failure.needs_less_than(&failure)
+            }) {
+                Some(group) => group.related_failures.push((failure, occurrences)),
+                None => {
+                    groups.push(FailureGroup { failure, occurrences, related_failures: Vec::new() })
+                }
+            }
+        }
+        groups
+    }
+
+    /// Returns whether every run with `effect` also had `cause`. A violated metric bound and a violated property never
+    /// explain each other.
+    fn explains(&self, cause: &Failure, effect: &Failure) -> bool {
+        let mut patterns = self.failure_patterns.iter();
+        cause.is_metric() == effect.is_metric()
+            && patterns.all(|(it, _)| it.contains(cause) || !it.contains(effect))
+    }
+}
+
+impl Occurrences {
+    fn merge(&mut self, other: &Occurrences) {
+        self.runs = self.runs.saturating_add(other.runs);
+        self.first_run = self.first_run.min(other.first_run);
+        self.shortest_runs.extend(&other.shortest_runs);
+        self.shortest_runs.sort();
+        self.shortest_runs.truncate(MAX_SHRINK_CANDIDATES);
+    }
+}
+
+impl FailureGroup {
+    /// Returns the main failure, followed by the related ones.
+    pub fn failures(&self) -> impl Iterator<Item = (&Failure, &Occurrences)> {
+        let related = self.related_failures.iter().map(|(it, runs)| (it, runs));
+        [(&self.failure, &self.occurrences)].into_iter().chain(related)
+    }
+
+    /// Returns the numbers of the shortest runs of the main failure, which are the ones to shrink.
+    pub fn shrink_candidates(&self) -> impl Iterator<Item = u64> {
+        self.occurrences.shortest_runs.iter().map(|(_, run)| *run)
+    }
+
+    /// Returns whether a minimized scenario with this failure shows the group's bug: the failure is the main one, or the
+    /// violation of another property in some of the same runs.
+    #[must_use]
+    pub fn is_shown_by(&self, failure: &Failure) -> bool {
+        *failure == self.failure
+            || self
+                .related_failures
+                .iter()
+                .any(|(it, _)| it == failure && !self.failure.needs_less_than(it))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+    use crate::FailureKind;
+
+    /// Each letter is a failure, and `m` is that of a metric.
+    fn report<'a>(runs: impl Iterator<Item = (u64, &'a str)>) -> SearchReport {
+        let mut report = SearchReport::default();
+        for (seed, letters) in runs {
+            let kind = |it| {
+                if it == 'm' { FailureKind::Metric } else { FailureKind::Liveness }
+            };
+            let failures = letters.chars().map(|it| Failure::new(&it.to_string(), kind(it)));
+            report.add(
+                seed,
+                Trial {
+                    is_suspect: false,
+                    has_hosting_error: false,
+                    seed,
+                    fingerprint: 0,
+                    failures: failures.collect(),
+                    events_to_failure: seed % 7,
+                    inconclusive: (seed % 5 == 0).then(String::new),
+                    reached_goals: Vec::new(),
+                    reached: crate::Reached::default(),
+                    unfired_faults: Vec::new(),
+                },
+            );
+        }
+        report
+    }
+
+    /// One bug often violates several properties, but is reported once.
+    #[test]
+    fn failures_in_the_same_runs_are_grouped() {
+        let groups = report((1..).zip(["cb", "aa", "cbd", "", "cbm"])).failure_groups();
+        let summary: Vec<_> = groups
+            .iter()
+            .map(|it| (&*it.failure.property, it.occurrences.runs, it.related_failures.len()))
+            .collect();
+        assert_eq!(summary, [("c", 3, 2), ("a", 1, 0), ("m", 1, 0)]);
+    }
+
+    proptest! {
+        #[test]
+        fn merged_shards_equal_the_unsharded_search(
+            runs in prop::collection::vec("[abcm]{0,3}", 0..30),
+            shards in 1..9_u64,
+        ) {
+            let runs = (1..).zip(runs.iter().map(String::as_str));
+            let mut merged = SearchReport::default();
+            for shard in 0..shards {
+                merged.merge(&report(runs.clone().filter(|(run, _)| run % shards == shard)));
+            }
+            prop_assert_eq!(merged, report(runs));
+        }
+    }
+}

@@ -1,0 +1,79 @@
+//! Expands the workload of a run into one job per request, so that requests can be removed individually.
+
+use engine::trace::{RequestOrigin, Trace, TraceEventKind};
+use format::{RonValue, Scenario, ScriptedDelivery};
+use kernel::summary::MAX_SUMMARY_CHARS;
+use kernel::time::SimDuration;
+
+/// Returns one job for each request up to the event `until`, with all times multiplied by the stretch factor.
+/// Returns `None` if no job issued one of the requests.
+pub(super) fn expand_workload(
+    scenario: &Scenario,
+    trace: &Trace,
+    until: u64,
+    stretch: u64,
+) -> Option<RonValue> {
+    let mut tree = scenario.tree();
+    let RonValue::List(jobs) = tree.field_mut("workload")?.expand_default() else {
+        return None;
+    };
+    let operations = jobs.iter_mut().map(|job| job.field_mut("do").map(|it| it.without_defaults()));
+    let operations: Vec<RonValue> = operations.collect::<Option<_>>()?;
+    let mut all = Vec::new();
+    for event in trace.events.iter().take_while(|event| event.id <= until) {
+        let (TraceEventKind::Request(text) | TraceEventKind::Skip(text)) = event.kind else {
+            continue;
+        };
+        let (at, summary) = (SimDuration::from_nanos(event.at.as_nanos()), trace.string(text));
+        let RequestOrigin { job, repetition } = *trace.requests.get(&event.id)?;
+        let entry = &scenario.workload[job as usize];
+        let (operation, repetition) = match scenario.protocol.entry.displays_operations
+            && summary.chars().count() < MAX_SUMMARY_CHARS
+        {
+            true => (RonValue::Leaf(summary.to_owned()), 0),
+            false => (
+                operations[job as usize].clone(),
+                entry.repetition + if entry.is_numbered { repetition } else { 0 },
+            ),
+        };
+        let mut fields = vec![
+            ("at", RonValue::text(&at.saturating_mul(stretch).to_string())),
+            ("node", RonValue::Leaf(event.node.0.to_string())),
+            ("do", operation),
+        ];
+        fields.extend(jobs[job as usize].field("size").map(|size| ("size", size.clone())));
+        fields.extend(
+            entry.repeats_payload.then(|| ("numbered", RonValue::Leaf("false".to_owned()))),
+        );
+        if repetition > 0 {
+            fields.push(("number", RonValue::Leaf((repetition + 1).to_string())));
+        }
+        all.push(RonValue::Struct(String::new(), fields));
+    }
+    Some(RonValue::List(all))
+}
+
+/// Removes the delivery at index `message` and sends the request of `job` directly to that message's receiver.
+///
+/// Returns `None` if the job does not target the sender of the message.
+pub(super) fn redirect_request(
+    tree: &RonValue,
+    deliveries: &[ScriptedDelivery],
+    message: usize,
+    job: usize,
+) -> Option<RonValue> {
+    let (mut tree, mut deliveries) = (tree.clone(), deliveries.to_vec());
+    let ScriptedDelivery { message, at } = deliveries.remove(message);
+    let network = tree.field_mut("network")?;
+    network.set("deliver", RonValue::texts(&deliveries));
+    let RonValue::List(jobs) = tree.field_mut("workload")? else {
+        return None;
+    };
+    let job = jobs.get_mut(job)?;
+    if job.field_mut("node")?.to_line() != message.from.to_string() {
+        return None;
+    }
+    job.set("node", RonValue::Leaf(message.to.to_string()));
+    job.set("at", RonValue::text(&at?.to_string()));
+    Some(tree)
+}

@@ -1,0 +1,395 @@
+//! Tests as programs: a script reacts to a paused run, and its actions are recorded as an ordinary scenario.
+//!
+//! Four rules make a plain run of the recording equal to the scripted run:
+//!
+//! 1. Each action takes effect in a nanosecond in which no other event is due.
+//! 2. Entries are only appended, so that no earlier entry changes its number or its draws.
+//! 3. The verdicts come from the plain run. The scripted run has no checkers, which would take an open fault to be permanent.
+//! 4. `stop.at` is the script's time limit. The run continues to it after the script, so that deadlines can expire.
+
+use std::sync::Arc;
+
+use format::editor::{Change, edit, source_of};
+use format::{
+    BYTES_MAX, DiagnosticStyle, DiskAfterCrash, FaultDuration, FaultEnd, FaultKind, FaultSpec,
+    Overrides, ResumeOrder, RonValue, Scenario, Severity, Sources, Trust, read, render_diagnostic,
+};
+use kernel::id::NodeId;
+use kernel::protocol::StateSummary;
+use kernel::protocol_spec::Terminal;
+use kernel::random::{DrawKey, Purpose};
+use kernel::time::{SimDuration, SimTime};
+use run::{Interruption, LiveRun, RecordedObservation};
+
+use crate::ScenarioLoader;
+
+/// The entity of the draws of [`Session::choose`]. Faults and workload entries use small numbers.
+const SCRIPT_ENTITY: u64 = u64::MAX;
+
+/// The reason why an action of a script is impossible.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum ScriptError {
+    /// The run cannot continue.
+    #[error(transparent)]
+    Interrupted(#[from] Interruption),
+    /// An entry is invalid. Holds the diagnostics.
+    #[error("{0}")]
+    Invalid(String),
+    /// A script cannot do this. Holds the reason.
+    #[error("{0}")]
+    Unsupported(&'static str),
+}
+
+/// A fault that a script has injected.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct FaultHandle(usize);
+
+/// A paused run, with the actions that a script has taken so far.
+pub struct Session {
+    /// The context in which the scenario was read.
+    origin: (Sources, String, Trust),
+    /// The scenario with the injected faults, but without the requests.
+    scenario: Scenario,
+    /// The scenario without its workload and its faults, in which an entry is parsed.
+    frame: RonValue,
+    requests: Vec<RonValue>,
+    /// The position of each injected fault in the scenario, and its indices in the engine.
+    faults: Vec<(usize, Vec<u32>)>,
+    run: LiveRun,
+    choices: u64,
+}
+
+/// A panic of a script, such as that of a failed `assert!`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ScriptFailure {
+    /// The virtual time.
+    pub at: SimTime,
+    /// The panic message.
+    pub message: String,
+    /// The source location as `file:line`, if the panic hook calls [`record_panic_location`](run::record_panic_location).
+    pub location: Option<String>,
+}
+
+/// The result of a script for one seed.
+#[derive(Clone, Debug)]
+pub struct Recording {
+    /// The scenario with the script's actions. After a failure of the script, it stops at that time.
+    pub scenario: Scenario,
+    /// The fingerprint that a run of `scenario` has if the protocol is deterministic, or the failure of the script.
+    pub result: Result<u64, ScriptFailure>,
+}
+
+/// Runs a script on a scenario. `Chaos(..)` is ignored, as in a plain run. `terminal` shows the prints of third-party code.
+///
+/// # Errors
+/// Fails if the scenario runs in real time or has an interleaving, or if the recording is too large.
+pub fn record(
+    loader: ScenarioLoader<'_>,
+    scenario: &Scenario,
+    terminal: Option<Arc<dyn Terminal>>,
+    script: impl FnOnce(&mut Session) + Send,
+) -> Result<Recording, ScriptError> {
+    if !scenario.protocol.nodes.is_reproducible() {
+        return Err(ScriptError::Unsupported("a script needs nodes that run in virtual time"));
+    }
+    if scenario.interleaving.is_some() {
+        return Err(ScriptError::Unsupported("a script cannot be combined with `interleaving`"));
+    }
+    let mut scenario = scenario.clone();
+    scenario.faults.truncate(scenario.fixed_fault_count());
+    let mut frame = scenario.tree();
+    ["workload", "faults", "expect", "expect_violation", "measure", "sweep"]
+        .into_iter()
+        .for_each(|it| frame.remove(it));
+    LiveRun::drive(&scenario, terminal, |run| {
+        let mut session = Session {
+            origin: (loader.sources.clone(), loader.path.to_owned(), loader.trust),
+            scenario: scenario.clone(),
+            frame,
+            requests: Vec::new(),
+            faults: Vec::new(),
+            run,
+            choices: 0,
+        };
+        let panic = LiveRun::catch_failure(|| script(&mut session));
+        // After a panic of the protocol, the script has only been interrupted.
+        let failure = panic.filter(|_| !session.run.has_panicked());
+        session.finish(failure.map(|it| (it.message, it.location)))
+    })
+}
+
+impl Session {
+    /// Returns the scenario that the script started from, with the faults that it has injected.
+    #[must_use]
+    pub const fn scenario(&self) -> &Scenario {
+        &self.scenario
+    }
+
+    /// Returns the time up to which all events have been processed.
+    #[must_use]
+    pub const fn now(&self) -> SimTime {
+        self.run.now()
+    }
+
+    /// Returns whether a node exists, is a member of the cluster and has not crashed.
+    #[must_use]
+    pub fn is_up(&self, node: NodeId) -> bool {
+        node.0 < self.scenario.nodes && self.run.is_up(node)
+    }
+
+    /// Returns the summary of a node, if it is up and has one.
+    #[must_use]
+    pub fn summary(&self, node: NodeId) -> Option<StateSummary> {
+        self.is_up(node).then(|| self.run.summary(node)).flatten()
+    }
+
+    /// Returns the number of messages that a node has sent to other nodes, in all of its incarnations.
+    #[must_use]
+    pub fn messages_from(&self, node: NodeId) -> u64 {
+        self.run.messages_from(node).unwrap_or_default()
+    }
+
+    /// Returns the size of a node's state in bytes, as in the `memory` gauge. Returns `None` if the node is down or its state is opaque.
+    #[must_use]
+    pub fn state_size(&self, node: NodeId) -> Option<u64> {
+        self.is_up(node).then(|| self.run.state_size(node)).flatten()
+    }
+
+    /// Returns an index below `count`, which must be positive. It depends only on the seed and on the number of earlier choices.
+    pub fn choose(&mut self, count: usize) -> usize {
+        let draws =
+            DrawKey::new(self.scenario.seed, Purpose::Selection).at(SCRIPT_ENTITY, self.choices);
+        self.choices += 1;
+        usize::try_from(draws.below(0, count as u64)).unwrap_or_default()
+    }
+
+    /// Returns the observations at the port since the last call.
+    pub fn take_observations(&mut self) -> Vec<RecordedObservation> {
+        self.run.take_observations()
+    }
+
+    /// Processes all events up to and including the time `at`, unless that has passed.
+    ///
+    /// # Errors
+    /// Fails if the run ends earlier.
+    pub fn run_until(&mut self, at: SimTime) -> Result<(), ScriptError> {
+        Ok(self.run.run_until(at.max(self.now()))?)
+    }
+
+    /// Processes the events of the next instant, or advances to `deadline` if that is earlier.
+    ///
+    /// # Errors
+    /// Fails if the run ends earlier.
+    pub fn step(&mut self, deadline: SimTime) -> Result<(), ScriptError> {
+        let next = self.run.next_instant();
+        self.run_until(next.map_or(deadline, |it| it.min(deadline)))
+    }
+
+    /// Passes an operation in scenario syntax, such as `Append("x")`, to a node. Returns the encoded request.
+    ///
+    /// # Errors
+    /// Fails if the operation is invalid, if the node accepts no requests, if a later entry of the workload has the same payload, or if the run has ended.
+    pub fn request(&mut self, node: NodeId, operation: &str) -> Result<Vec<u8>, ScriptError> {
+        let at = self.run.reserve_instant()?;
+        let fields = vec![
+            ("at", RonValue::text(&at.to_string())),
+            ("node", RonValue::Leaf(node.0.to_string())),
+            ("do", RonValue::Leaf(operation.to_owned())),
+        ];
+        let entry = RonValue::Struct(String::new(), fields);
+        let parsed = self.parse_entry("workload", entry.clone())?;
+        let request = self.run.add_request(&parsed).map_err(ScriptError::Unsupported)?;
+        self.requests.push(entry);
+        self.run_until(SimTime::ZERO.after(at)).map(|()| request)
+    }
+
+    /// Starts a fault in scenario syntax, such as `Crash(node: 1)`. Unless it has the field `for`, it lasts until [`Session::end`].
+    ///
+    /// # Errors
+    /// Fails if the fault is invalid, has its own start, would have no effect or must be known before the nodes boot, or if the run has ended.
+    pub fn inject(&mut self, fault: &str) -> Result<FaultHandle, ScriptError> {
+        if ["at", "when"].into_iter().any(|it| source_of(fault, None, &[it]).is_some()) {
+            return Err(ScriptError::Unsupported(
+                "an injected fault starts immediately; remove its `at` or `when`",
+            ));
+        }
+        let at = self.run.reserve_instant()?;
+        let parsed = self.parse_fault(fault, at)?;
+        if !can_inject(&parsed.kind)
+            || parsed.repetition.is_some() && !parsed.kind.traits().is_partition
+        {
+            return Err(ScriptError::Unsupported(
+                "this fault must be known before the nodes boot; declare it in the scenario's `faults`",
+            ));
+        }
+        let index = self.scenario.faults.len();
+        self.scenario.faults.push(FaultSpec { index, text: String::new(), ..parsed });
+        let indices = self
+            .run
+            .add_fault(&self.scenario, at)
+            .inspect_err(|_| self.scenario.faults.truncate(index));
+        self.faults.push((index, indices.map_err(ScriptError::Unsupported)?));
+        self.run_until(SimTime::ZERO.after(at))?;
+        Ok(FaultHandle(self.faults.len() - 1))
+    }
+
+    /// Ends a fault. For example, a crashed node restarts and a partition heals.
+    ///
+    /// # Errors
+    /// Fails if the fault cannot end or already has an end, or if the run has ended.
+    pub fn end(&mut self, fault: FaultHandle) -> Result<(), ScriptError> {
+        let (index, indices) = self
+            .faults
+            .get(fault.0)
+            .ok_or(ScriptError::Unsupported("this fault belongs to another run"))?;
+        let definition = &mut self.scenario.faults[*index].definition;
+        if matches!(definition.kind.info().end, FaultEnd::Never | FaultEnd::Instant) {
+            return Err(ScriptError::Unsupported("this kind of fault has no end"));
+        }
+        if let Some(repetition) =
+            definition.repetition.as_mut().filter(|it| it.until.is_none() && it.count.is_none())
+        {
+            let at = self.run.reserve_instant()?;
+            repetition.until = Some(at);
+            self.run.end_fault(indices, at);
+            return self.run_until(SimTime::ZERO.after(at));
+        }
+        if definition.end != FaultDuration::Forever {
+            return Err(ScriptError::Unsupported("this fault already has an end"));
+        }
+        let at = self.run.reserve_instant()?;
+        definition.end = FaultDuration::Until(at);
+        self.run.end_fault(indices, at);
+        self.run_until(SimTime::ZERO.after(at))
+    }
+
+    fn parse_fault(&self, fault: &str, at: SimDuration) -> Result<FaultSpec, ScriptError> {
+        // If the text has no place for the field, the parser explains why.
+        let with = |text: &str, field, time: SimDuration| {
+            edit(text, None, &[field], &Change::Set(format!("\"{time}\"")))
+                .unwrap_or_else(|| text.to_owned())
+        };
+        let parse = |text| {
+            self.parse_entry("faults", RonValue::Leaf(text)).map(|mut it| it.faults.swap_remove(0))
+        };
+        let timed = with(fault, "at", at);
+        parse(timed.clone()).or_else(|error| {
+            // The parser requires a restart for a lost disk, but the script has not chosen its time yet.
+            let ended: Option<FaultSpec> =
+                parse(with(&timed, "for", SimDuration::from_secs(1))).ok();
+            let is_open = source_of(fault, None, &["for"]).is_none();
+            let mut crash = ended
+                .filter(|it| is_open && matches!(it.kind, FaultKind::Crash { .. }))
+                .ok_or(error)?;
+            crash.definition.end = FaultDuration::Forever;
+            Ok(crash)
+        })
+    }
+
+    /// Parses the scenario with `entry` as the only item of `list`.
+    fn parse_entry(&self, list: &'static str, entry: RonValue) -> Result<Scenario, ScriptError> {
+        let mut tree = self.frame.clone();
+        tree.set(list, RonValue::List(vec![entry]));
+        let scenario = parse(&self.origin, &self.scenario, &tree)?;
+        match scenario.workload.len() + scenario.faults.len() {
+            1 => Ok(scenario),
+            _ => Err(ScriptError::Unsupported("an action must be a single operation or fault")),
+        }
+    }
+
+    fn finish(
+        mut self,
+        failure: Option<(String, Option<String>)>,
+    ) -> Result<Recording, ScriptError> {
+        let (at, limit) = (self.now(), self.scenario.stop.at);
+        for (index, _) in &self.faults {
+            let fault = &mut self.scenario.faults[*index].definition;
+            // The disk of a node that never restarts makes no difference.
+            if let (FaultKind::Crash { disk, .. }, FaultDuration::Forever) =
+                (&mut fault.kind, fault.end)
+            {
+                *disk = DiskAfterCrash::Durable;
+            }
+        }
+        // A script that has failed leaves its faults open, which would violate liveness properties in the remaining time.
+        let shortened =
+            failure.as_ref().map(|_| at.since(SimTime::ZERO).max(SimDuration::from_nanos(1)));
+
+        let mut recorded = |stop| {
+            self.scenario.stop.at = stop;
+            let mut tree = self.scenario.tree();
+            if let Some(stop) = tree.field_mut("stop").filter(|_| stop != limit) {
+                stop.set("when", RonValue::Leaf("Never".to_owned()));
+            }
+            let own = tree.field("workload").into_iter().flat_map(RonValue::children).cloned();
+            tree.set(
+                "workload",
+                RonValue::List(own.chain(self.requests.iter().cloned()).collect()),
+            );
+            parse(&self.origin, &self.scenario, &tree)
+        };
+        let scenario =
+            shortened.and_then(|it| recorded(it).ok()).map_or_else(|| recorded(limit), Ok)?;
+        let result = match failure {
+            Some((message, location)) => Err(ScriptFailure { at, message, location }),
+            None => Ok(self.run.finish()),
+        };
+        Ok(Recording { scenario, result })
+    }
+}
+
+/// Returns whether a fault has the same events if the engine learns of it only when it starts.
+fn can_inject(kind: &FaultKind) -> bool {
+    let is_late_bound = match kind {
+        FaultKind::Pause { resume_order, .. } => *resume_order == ResumeOrder::InOrder,
+        FaultKind::Crash { .. }
+        | FaultKind::Kill { .. }
+        | FaultKind::CorruptFile { .. }
+        | FaultKind::Leave { .. }
+        | FaultKind::Slow { .. }
+        | FaultKind::BrownOut { .. }
+        | FaultKind::Omission { .. }
+        | FaultKind::SlowDisk { .. }
+        | FaultKind::LostWrites { .. }
+        | FaultKind::TornWrite { .. }
+        | FaultKind::FullDisk { .. }
+        | FaultKind::FailingDisk { .. }
+        | FaultKind::Drift { .. }
+        | FaultKind::Step { .. }
+        | FaultKind::Partition { .. }
+        | FaultKind::OneWay { .. }
+        | FaultKind::Degrade { .. }
+        | FaultKind::Bridge { .. }
+        | FaultKind::MajorityRing { .. }
+        | FaultKind::Isolate { .. } => true,
+        FaultKind::Join { .. }
+        | FaultKind::Churn { .. }
+        | FaultKind::Byzantine { .. }
+        | FaultKind::Eavesdrop { .. }
+        | FaultKind::Skew { .. }
+        | FaultKind::Chaos { .. } => false,
+    };
+    is_late_bound && kind.target_mark().is_none()
+}
+
+/// Parses a modified tree of `scenario`.
+fn parse(
+    (sources, path, trust): &(Sources, String, Trust),
+    scenario: &Scenario,
+    tree: &RonValue,
+) -> Result<Scenario, ScriptError> {
+    let mut sources = sources.clone();
+    let text = tree.without_defaults().to_file_text();
+    if text.len() > BYTES_MAX {
+        return Err(ScriptError::Invalid(format!(
+            "the recording of this test has {} bytes, but a scenario may have only {BYTES_MAX}; issue fewer or smaller requests, or move some to the scenario's `workload`",
+            text.len()
+        )));
+    }
+    let file = sources.add_with_trust(path, text, *trust);
+    let result =
+        read(&sources, file, &Overrides::default(), std::slice::from_ref(&scenario.protocol.entry));
+    let errors = result.diagnostics.iter().filter(|it| it.severity == Severity::Error);
+    let render = |it| render_diagnostic(&sources, it, DiagnosticStyle::Plain);
+    result.scenario.ok_or_else(|| ScriptError::Invalid(errors.map(render).collect()))
+}

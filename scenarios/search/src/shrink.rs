@@ -1,0 +1,584 @@
+//! Minimizes a failing scenario by removing everything that the failure does not need.
+//!
+//! Random choices are keyed draws, so removing one part of a scenario does not change the choices for the rest. Most
+//! unrelated parts can therefore be removed on the first attempt. If an event caused the violation, the minimized
+//! scenario lists the required message deliveries explicitly, so that it no longer depends on network randomness.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::ControlFlow;
+use std::path::Path;
+
+use engine::sim::StopReason;
+use engine::trace::TraceEventKind;
+use format::{NodeSet, RonValue, Scenario, TraceLevel as Level, TriggerSpec, name_fault_targets};
+use kernel::canonical::StableHasher;
+use kernel::property::Moment;
+use kernel::time::SimDuration;
+use run::{Run, RunOptions, evaluate, job_streams, with_sampled_nodes};
+
+use super::ScenarioLoader;
+use super::constraints::Constraints;
+use super::failure::Failure;
+use super::fault_class::{fails_for_same_reason, remaining_needs};
+use super::policy::Policy;
+use super::reductions::{NODES_MAX, reductions};
+use super::remove_node::without_node;
+
+/// A run with at least this many steps is converted to an explicit schedule before other reductions are tried.
+const LARGE_SCHEDULE_STEPS: usize = 100;
+
+/// A run with fewer steps than this keeps an explicit schedule only if that saves several messages, because its list of
+/// timers is harder to read than one more message.
+const SMALL_SCHEDULE_STEPS: usize = 12;
+
+/// The number of events up to which the explanation of a run fits in the default number of rows.
+const SHORT_RUN_EVENTS: u64 = 120;
+
+/// The factor by which all times in an explicit schedule can be multiplied, so that longer timers have time to fire.
+const STRETCH_FACTOR: u64 = 4;
+
+/// Runs a scenario without explaining its violations.
+pub(super) fn run_without_explanations(scenario: &Scenario, record: bool) -> Run {
+    let options = RunOptions { record, record_types: record, ..RunOptions::default() };
+    evaluate(scenario, options)
+}
+
+/// A minimized scenario, with statistics about the minimization.
+#[derive(Clone, Debug)]
+pub struct MinimizedScenario {
+    /// The number of runs that the minimization took.
+    pub runs: u64,
+    /// The number of messages received before the violation.
+    pub deliveries: u64,
+    /// Whether no further reduction applies. If false, minimization stopped early, but the scenario still reproduces
+    /// the failure.
+    pub is_minimal: bool,
+    /// The failure that the scenario reproduces. It may need fewer classes of fault than the original one.
+    pub failure: Failure,
+    pub(super) tree: RonValue,
+}
+
+impl MinimizedScenario {
+    /// Returns the contents of a scenario file that will be saved next to the original.
+    #[must_use]
+    pub fn text(&self) -> String {
+        self.format(&self.tree)
+    }
+
+    /// Returns the contents of a scenario file that will be saved in `directory`, which must exist. File references are
+    /// made relative to that directory.
+    #[must_use]
+    pub fn text_in(&self, directory: &Path) -> String {
+        self.format(&self.tree.map_file_names(&|file| file.path_from(directory)))
+    }
+
+    fn format(&self, tree: &RonValue) -> String {
+        let kind = match self.is_minimal {
+            true => "Minimized scenario",
+            false => "Partially minimized scenario (shrinking stopped early)",
+        };
+        format!("// {kind} that violates: {}\n{}", self.failure.property, tree.to_file_text())
+    }
+}
+
+/// A callback that is invoked before each run and can stop the work by returning `Break`.
+pub type ProgressCallback<'p> = dyn Fn() -> ControlFlow<()> + Sync + 'p;
+
+/// The limits of a minimization.
+#[derive(Clone, Copy, Debug)]
+pub struct ShrinkOptions<'k> {
+    /// Maximum number of runs. Default: 10,000.
+    pub runs_max: u64,
+    /// The failures that are already minimized. The minimization stops if its failure turns out to be one of them.
+    pub known: &'k [Failure],
+    /// Whether the minimized scenario must not delay messages or timers, because the protocol may rely on their timing.
+    pub keeps_timing: bool,
+}
+
+impl Default for ShrinkOptions<'_> {
+    fn default() -> Self {
+        ShrinkOptions { runs_max: 10_000, known: &[], keeps_timing: false }
+    }
+}
+
+/// Minimizes a scenario while preserving `failure`, which can turn out to need fewer classes of fault.
+///
+/// `progress` is called before each run and can stop the minimization.
+#[must_use]
+pub fn shrink(
+    loader: ScenarioLoader<'_>,
+    scenario: &Scenario,
+    failure: &Failure,
+    ShrinkOptions { runs_max, known, keeps_timing }: ShrinkOptions<'_>,
+    progress: &ProgressCallback<'_>,
+) -> MinimizedScenario {
+    let mut shrinker = Shrinker {
+        loader,
+        failure: failure.clone(),
+        known,
+        tested: BTreeMap::new(),
+        constraints: Constraints::default(),
+        runs: 0,
+        runs_max,
+        is_stopped: false,
+        progress,
+    };
+    let mut tree = scenario.tree();
+    tree.set("trace", RonValue::Leaf("Off".to_owned()));
+    tree.set("measure", RonValue::Default(Box::new(RonValue::List(vec![]))));
+    let first = shrinker.run(scenario, false);
+    if let (Some(run), Some(stop)) = (&first, tree.field_mut("stop")) {
+        // Limit the number of events, so that a candidate that never settles is rejected quickly.
+        let limit = (2 * run.metrics.events + 1_000).min(scenario.stop.events);
+        stop.set("events", RonValue::Leaf(limit.to_string()));
+    }
+    if let Some(run) = first {
+        shrinker.constraints = Constraints::new(scenario, &run, failure);
+    }
+    tree = shrinker.stop_after_violation(&tree).unwrap_or(tree);
+    tree = shrinker.pin_draws(&tree).unwrap_or(tree);
+    tree = shrinker.pin_fault_targets(&tree).unwrap_or(tree);
+    // A program allows only a few hundred runs, so its faults come first, and a long schedule is never made explicit.
+    let is_program = Policy::of(scenario).has_processes;
+    if is_program {
+        shrinker.remove_faults(&mut tree);
+        tree = shrinker.with_single_fault(&tree, scenario.stop.at).unwrap_or(tree);
+        tree = shrinker.stop_after_violation(&tree).unwrap_or(tree);
+        shrinker.reduce(&mut tree);
+    }
+    if keeps_timing {
+        shrinker.reduce(&mut tree);
+    } else if !is_program
+        || !failure.is_liveness()
+            && !shrinker.constraints.policy.uses_only_timed_faults
+            && !shrinker.is_too_long_to_list(&tree)
+    {
+        tree = shrinker.shorten_schedule(tree);
+    }
+    // The reduced scenario may fail earlier.
+    tree = shrinker.stop_after_violation(&tree).unwrap_or(tree);
+    tree = shrinker.halve_stop_time(&tree).unwrap_or(tree);
+    // The earlier stop time may have made more parts unnecessary.
+    shrinker.reduce(&mut tree);
+    while let Some(smaller) = shrinker.without_redundant_fault(&tree) {
+        tree = smaller;
+        shrinker.reduce(&mut tree);
+    }
+    tree = shrinker.without_event_limit(&tree).unwrap_or(tree);
+    tree.set("trace", RonValue::Default(Box::new(RonValue::Leaf("Messages".to_owned()))));
+    shrinker.show_implicated_settings(&mut tree);
+    // With a full trace, an explanation has room for more steps.
+    let is_unscripted =
+        |it: &Scenario| it.network.delivery_script.is_none() && !is_program && !failure.is_metric();
+    if loader
+        .read(&tree)
+        .filter(is_unscripted)
+        .is_some_and(|it| run_without_explanations(&it, false).metrics.events > SHORT_RUN_EVENTS)
+    {
+        tree.set("trace", RonValue::Leaf("Full".to_owned()));
+    }
+    tree = loader.without_params(tree);
+    let mut failure = shrinker.failure.clone();
+    if let Some(minimized) = loader.read(&tree) {
+        if Policy::of(scenario).uses_only_timed_faults {
+            failure.needs.retain(|class| class.occurs_in(&minimized));
+        }
+        tree = name_fault_targets(tree, &minimized.names);
+    }
+    MinimizedScenario {
+        runs: shrinker.runs,
+        deliveries: shrinker.count_deliveries(&tree).unwrap_or_default(),
+        is_minimal: !shrinker.is_stopped && shrinker.runs < runs_max,
+        failure,
+        tree: tree.without_defaults(),
+    }
+}
+
+impl ScenarioLoader<'_> {
+    /// Removes `about` and the `where` conditions of the remaining assertions. Also removes `params`, whose values are
+    /// already substituted, unless an assertion refers to them.
+    fn without_params(&self, mut tree: RonValue) -> RonValue {
+        let remove_field = |tree: &RonValue, name: &str| {
+            let mut tree = tree.clone();
+            if let RonValue::Struct(_, fields) = &mut tree {
+                fields.retain(|(key, _)| *key != name);
+            }
+            tree
+        };
+        tree = remove_field(&tree, "about");
+        if let Some(scenario) = self.read(&tree).filter(|it| !it.expect.is_empty()) {
+            let enabled = scenario.expect.iter().filter(|it| it.is_enabled());
+            tree.set(
+                "expect",
+                RonValue::List(enabled.map(|it| RonValue::text(&it.text)).collect()),
+            );
+        }
+        let without_params = remove_field(&tree, "params");
+        match self.read(&without_params) {
+            Some(_) => without_params,
+            None => tree,
+        }
+    }
+}
+
+pub(super) struct Shrinker<'s> {
+    pub(super) loader: ScenarioLoader<'s>,
+    pub(super) failure: Failure,
+    known: &'s [Failure],
+    /// The hash of each tested candidate, and whether it reproduced the failure. Hashes save memory, because scenarios
+    /// can be large.
+    tested: BTreeMap<u64, bool>,
+    pub(super) constraints: Constraints,
+    runs: u64,
+    runs_max: u64,
+    is_stopped: bool,
+    progress: &'s ProgressCallback<'s>,
+}
+
+impl Shrinker<'_> {
+    /// Searches for a failing run with fewer messages, and makes its schedule explicit if possible.
+    fn shorten_schedule(&mut self, mut tree: RonValue) -> RonValue {
+        tree = self.with_assumed_links(&tree).unwrap_or(tree);
+        if !self.reduce_schedule(&mut tree, LARGE_SCHEDULE_STEPS, &[STRETCH_FACTOR, 1]) {
+            while let Some(shorter) = self.with_another_seed(&tree) {
+                tree = shorter;
+            }
+            self.reduce(&mut tree);
+            self.reduce_deliveries(&mut tree);
+        }
+        // Try an explicit schedule again. Even if that failed for the original run, it may work for the reduced run.
+        let is_small = self.schedule_of(&tree).is_some_and(|it| it.len() < SMALL_SCHEDULE_STEPS);
+        let mut explicit = tree.clone();
+        if self.reduce_schedule(&mut explicit, 0, &[STRETCH_FACTOR, 1]) {
+            let one_more = self.count_deliveries(&explicit).map(|count| count + 1);
+            match is_small && one_more == self.count_deliveries(&tree) {
+                true => self.backtrack(),
+                false => tree = explicit,
+            }
+        }
+        if let Some(unseeded) = self.without_seed(&tree) {
+            tree = unseeded;
+            self.reduce(&mut tree);
+        }
+        tree
+    }
+
+    /// Removes the faults that the failure does not need: first half of them at a time, then a quarter, and so on.
+    fn remove_faults(&mut self, tree: &mut RonValue) -> Option<()> {
+        let mut size = self.loader.read(tree)?.faults.len();
+        while size > 1 {
+            size = size.div_ceil(2);
+            for start in (0..self.loader.read(tree)?.faults.len()).step_by(size).rev() {
+                let is_kept = |number: u32| !(start..start + size).contains(&(number as usize));
+                let candidate =
+                    self.loader.read(tree)?.with_edited_faults(|number, _| is_kept(number));
+                if let Some(smaller) = self.test_candidate(&candidate) {
+                    *tree = smaller;
+                }
+            }
+        }
+        Some(())
+    }
+
+    /// Removes a fault that only makes another one appear necessary. Reductions keep it, because they preserve the classes of fault.
+    fn without_redundant_fault(&mut self, tree: &RonValue) -> Option<RonValue> {
+        let scenario = self
+            .loader
+            .read(tree)
+            .filter(|it| it.faults.len() > 1 && !self.failure.needs.is_empty())?;
+        (0..scenario.faults.len()).find_map(|removed| {
+            let candidate = scenario.with_edited_faults(|number, _| number as usize != removed);
+            (!self.should_stop()).then(|| self.test_equivalent(&candidate)).flatten()
+        })
+    }
+
+    /// Applies reductions until none of them preserves the failure.
+    pub(super) fn reduce(&mut self, tree: &mut RonValue) {
+        let faults = self.loader.read(tree).map_or(Vec::new(), |it| it.faults);
+        let node_sets = faults.iter().flat_map(|fault| fault.kind.node_sets());
+        let node_fields: Vec<&str> = node_sets.map(|(name, _)| name).collect();
+        loop {
+            while let Some(smaller_cluster) = self.with_fewer_nodes(tree) {
+                *tree = smaller_cluster;
+            }
+            let (mut index, mut changed) = (0, false);
+            let mut candidates = reductions(tree, &self.failure, &node_fields);
+            while let Some(reduction) = candidates.get(index) {
+                if self.should_stop() {
+                    return;
+                }
+                let is_allowed = !self.constraints.policy.uses_only_timed_faults
+                    || reduction.is_within(tree, "faults");
+                match is_allowed.then(|| self.test_candidate(&reduction.apply(tree))).flatten() {
+                    Some(smaller) => {
+                        (*tree, changed) = (smaller, true);
+                        // Reductions that were rejected earlier are retried in the next pass.
+                        candidates = reductions(tree, &self.failure, &node_fields);
+                    }
+                    None => index += 1,
+                }
+            }
+            if !changed {
+                return;
+            }
+        }
+    }
+
+    /// Finds the protocol settings that the run's warnings depend on, and makes them explicit. The minimized scenario
+    /// then shows these settings even if they have their default values.
+    fn show_implicated_settings(&self, tree: &mut RonValue) {
+        let Some(scenario) = self.loader.read(tree) else {
+            return;
+        };
+        let marks = run_without_explanations(&scenario, false).marks;
+        let settings = scenario.protocol.entry.info.warning_settings.iter();
+        for (_, name) in settings.filter(|(mark, _)| marks.contains_key(mark)) {
+            if let Some(setting) = tree.field_mut("protocol").and_then(|it| it.field_mut(name)) {
+                setting.expand_default();
+            }
+        }
+    }
+
+    /// Returns the scenario without one or two of its nodes, if the failure persists.
+    pub(super) fn with_fewer_nodes(&mut self, tree: &RonValue) -> Option<RonValue> {
+        // A metric depends on the number of nodes.
+        let scenario = self.loader.read(tree).filter(|_| !self.failure.is_metric())?;
+        // Try only the nodes with the highest IDs. If none of them can be removed, the others rarely can.
+        let all = (0..scenario.nodes).rev().take(NODES_MAX);
+        let mut smaller = all.filter_map(|node| Some((node, without_node(&scenario, node)?)));
+        smaller.clone().find_map(|(_, tree)| self.test_candidate(&tree)).or_else(|| {
+            // A quorum bug can depend on whether the number of nodes is even.
+            (4..=5).contains(&scenario.nodes).then_some(())?;
+            smaller.find_map(|(first, tree)| {
+                let scenario = self.loader.read(&tree)?;
+                (0..first)
+                    .rev()
+                    .find_map(|second| self.test_candidate(&without_node(&scenario, second)?))
+            })
+        })
+    }
+
+    /// Returns the number of messages received before the violation, or `None` if the scenario is invalid.
+    pub(super) fn count_deliveries(&mut self, tree: &RonValue) -> Option<u64> {
+        let mut scenario = self.loader.read(tree)?;
+        self.runs += u64::from(!self.should_stop());
+        let mut run = run_without_explanations(&scenario, false);
+        if let Some(violation) = self.violation_moment(&run) {
+            self.runs += u64::from(!self.should_stop());
+            scenario.stop.events = violation.event;
+            run = run_without_explanations(&scenario, false);
+        }
+        Some(run.metrics.counters.received)
+    }
+
+    /// Calls `work` with a budget of at most `runs` runs.
+    pub(super) fn with_budget<T>(&mut self, runs: u64, work: impl FnOnce(&mut Self) -> T) -> T {
+        let all = self.runs_max;
+        self.runs_max = all.min(self.runs + runs);
+        let result = work(self);
+        self.runs_max = all;
+        result
+    }
+
+    /// Returns whether the run budget is exhausted or the shrinker was stopped.
+    pub(super) const fn should_stop(&self) -> bool {
+        self.is_stopped || self.runs >= self.runs_max
+    }
+
+    /// Tests a candidate and returns its parsed tree if it reproduces the failure. Returns `None` for a candidate that
+    /// was already tested.
+    pub(super) fn test_candidate(&mut self, tree: &RonValue) -> Option<RonValue> {
+        let mut hasher = StableHasher::default();
+        hasher.write_bytes(tree.without_defaults().to_line().as_bytes());
+        let digest = hasher.finish();
+        if self.tested.insert(digest, false).is_some() {
+            return None;
+        }
+        let failed = self.test_uncached(tree);
+        self.tested.insert(digest, failed.is_some());
+        failed
+    }
+
+    /// Allows candidates that reproduced the failure to be tested again. Call this after abandoning a sequence of
+    /// reductions.
+    pub(super) fn backtrack(&mut self) {
+        self.tested.retain(|_, failed| !*failed);
+    }
+
+    fn test_uncached(&mut self, tree: &RonValue) -> Option<RonValue> {
+        let scenario = self.loader.read(tree)?;
+        let run = self.run(&scenario, false)?;
+        let is_match = fails_for_same_reason(&scenario, &run, &self.failure);
+        (is_match && self.constraints.allow(&scenario, &run)).then(|| scenario.tree())
+    }
+
+    /// Tests a candidate that has the same steps as the current scenario. It is the same failure even if it needs fewer classes
+    /// of fault, because the others only affected the timing.
+    pub(super) fn test_equivalent(&mut self, tree: &RonValue) -> Option<RonValue> {
+        let scenario = self.loader.read(tree)?;
+        let run = self
+            .run(&scenario, false)
+            .filter(|it| self.failure.occurs_in(it) && self.constraints.allow(&scenario, it))?;
+        self.failure.needs = remaining_needs(&scenario, &run, &self.failure);
+        self.is_stopped |= self.known.contains(&self.failure);
+        Some(scenario.tree())
+    }
+
+    pub(super) fn run(&mut self, scenario: &Scenario, record: bool) -> Option<Run> {
+        self.is_stopped = self.is_stopped || (self.progress)().is_break();
+        if self.is_stopped {
+            return None;
+        }
+        self.runs += 1;
+        Some(run_without_explanations(scenario, record))
+    }
+
+    /// Returns the moment of the violation or panic, or `None` if no event caused the failure.
+    pub(super) fn violation_moment(&self, run: &Run) -> Option<Moment> {
+        if let Some(panicked) = &run.panicked {
+            return Some(panicked.at);
+        }
+        let results = run.assertions.iter();
+        let mut matching = results.filter(|result| result.subject == self.failure.property);
+        matching.find_map(|result| result.violating_event())
+    }
+
+    /// Moves the stop time to just after the violation. Returns `None` if no event caused the failure.
+    pub(super) fn stop_after_violation(&mut self, tree: &RonValue) -> Option<RonValue> {
+        let scenario = self.loader.read(tree)?;
+        let run = self.run(&scenario, false)?;
+        let violation = self.violation_moment(&run)?;
+        self.with_stop_time(tree, violation.at.as_nanos() + 1)
+    }
+
+    /// Halves the stop time repeatedly while a liveness violation persists. Skips scenarios with faults, which need
+    /// time to end.
+    fn halve_stop_time(&mut self, tree: &RonValue) -> Option<RonValue> {
+        let scenario = self.loader.read(tree)?;
+        if !self.failure.is_liveness() || !scenario.faults.is_empty() {
+            return None;
+        }
+        let run = self.run(&scenario, false)?;
+        let half = scenario.stop.at.as_nanos() / 2;
+        let halved = match run.stop_reason {
+            StopReason::Time if half > 0 => self.with_stop_time(tree, half)?,
+            _ => return None,
+        };
+        Some(self.halve_stop_time(&halved).unwrap_or(halved))
+    }
+
+    /// Sets the stop time to `nanos`, rounded up to two significant digits, if the failure persists.
+    fn with_stop_time(&mut self, tree: &RonValue, nanos: u64) -> Option<RonValue> {
+        let unit = 10_u64.pow(nanos.ilog10().saturating_sub(1));
+        let end = SimDuration::from_nanos(nanos.next_multiple_of(unit));
+        let mut tree = tree.clone();
+        tree.field_mut("stop")?.set("at", RonValue::text(&end.to_string()));
+        self.test_candidate(&tree)
+    }
+
+    /// Resets the seed to its default, if the failure persists. If the protocol has random timeouts, the failure
+    /// depends on the seed, so a second attempt uses an explicit schedule.
+    fn without_seed(&mut self, tree: &RonValue) -> Option<RonValue> {
+        let remove_seed = |mut tree: RonValue| {
+            tree.set("seed", RonValue::Default(Box::new(RonValue::Leaf("0".to_owned()))));
+            tree
+        };
+        if self.loader.read(tree)?.seed == 0 {
+            return None;
+        }
+        self.test_candidate(&remove_seed(tree.clone())).or_else(|| {
+            self.backtrack();
+            let explicit = self.with_explicit_schedule(tree, 0, &[STRETCH_FACTOR])?;
+            self.test_candidate(&remove_seed(explicit))
+        })
+    }
+
+    /// Resets the event limit to its default, if the failure persists.
+    fn without_event_limit(&mut self, tree: &RonValue) -> Option<RonValue> {
+        let mut tree = tree.clone();
+        let default = RonValue::Default(Box::new(RonValue::Leaf(String::new())));
+        tree.field_mut("stop")?.set("events", default);
+        self.test_candidate(&tree)
+    }
+
+    /// Makes the draws of each entry independent of the edits that follow. Faults get the nodes and times that were sampled,
+    /// and workload entries that have an earlier twin get the number of their stream. Returns `None` if the failure disappears.
+    fn pin_draws(&mut self, tree: &RonValue) -> Option<RonValue> {
+        let scenario = self.loader.read(tree)?;
+        let timed =
+            self.replace_triggers_with_times(tree, |it| matches!(it, TriggerSpec::Between(..)));
+        let timed = timed.and_then(|it| self.loader.read(&it));
+        // A fault with several targets samples a time for each, so that it may have to keep its range.
+        timed.iter().chain([&scenario]).find_map(|edited| {
+            let mut tree = edited.with_edited_faults(|number, fault| {
+                fault.kind = with_sampled_nodes(&scenario, number as usize);
+                true
+            });
+            if let Some(RonValue::List(jobs)) = tree.field_mut("workload") {
+                for (job, stream) in jobs.iter_mut().zip(job_streams(&scenario)) {
+                    if let Some(stream) = stream.filter(|it| it.number > 0) {
+                        job.set("stream", RonValue::Leaf(stream.number.to_string()));
+                    }
+                }
+            }
+            self.test_candidate(&tree)
+        })
+    }
+
+    /// Replaces each trigger that `is_selected` accepts with the time at which its fault first fired. Returns `None` if
+    /// no such fault fired.
+    pub(super) fn replace_triggers_with_times(
+        &mut self,
+        tree: &RonValue,
+        is_selected: fn(&TriggerSpec) -> bool,
+    ) -> Option<RonValue> {
+        let mut scenario = self.loader.read(tree)?;
+        scenario.trace = Level::Messages;
+        let trace = self.run(&scenario, true)?.trace?;
+        let mut changed = false;
+        let tree = scenario.with_edited_faults(|number, fault| {
+            let fires = |kind| matches!(kind, TraceEventKind::Crash(it) | TraceEventKind::Fault(it) | TraceEventKind::Absent(it) if it == number);
+            let joins = |kind| kind == TraceEventKind::Join(number);
+            // A `Join` fault first records that the node is absent, so prefer the join event.
+            let first = |is_match: &dyn Fn(TraceEventKind) -> bool| {
+                trace.events.iter().find(|record| is_match(record.kind))
+            };
+            if fault.trigger.as_ref().is_some_and(is_selected)
+                && let Some(record) = first(&joins).or_else(|| first(&fires))
+            {
+                let at = SimDuration::from_nanos(record.at.as_nanos());
+                (fault.trigger, changed) = (Some(TriggerSpec::At(at)), true);
+            }
+            true
+        });
+        changed.then_some(tree)
+    }
+
+    /// Replaces `node: All` in each fault with the nodes that the fault affected, so that later reductions cannot
+    /// retarget it.
+    fn pin_fault_targets(&mut self, tree: &RonValue) -> Option<RonValue> {
+        let mut scenario = self.loader.read(tree)?;
+        scenario.trace = Level::Messages;
+        let trace = self.run(&scenario, true)?.trace?;
+        let mut targets: BTreeMap<u32, BTreeSet<u32>> = BTreeMap::new();
+        for record in &trace.events {
+            if let TraceEventKind::Crash(fault) | TraceEventKind::Fault(fault) = record.kind {
+                targets.entry(fault).or_default().insert(record.node.0);
+            }
+        }
+        let mut changed = false;
+        let tree = scenario.with_edited_faults(|number, fault| {
+            // A partition affects the links to other nodes, so the trace does not identify its targets.
+            let is_partition = fault.kind.traits().is_partition;
+            let mut affected = targets.remove(&number).filter(|_| !is_partition);
+            fault.kind.retain_nodes(&mut |_, nodes| {
+                // Only the first node set contains the targets.
+                if let Some(affected) = affected.take().filter(|_| *nodes == NodeSet::All) {
+                    (*nodes, changed) = (NodeSet::List(affected.into_iter().collect()), true);
+                }
+                true
+            })
+        });
+        changed.then(|| self.test_candidate(&tree)).flatten()
+    }
+}

@@ -1,0 +1,89 @@
+//! Fault storms: the same fault repeated many times in one run, to trigger bugs that need several events in a specific
+//! order.
+
+use format::FaultFamily::{Partitions, Pauses, Restarts};
+use format::{FaultFamily, NodeSet, TriggerEvent, TriggerSpec};
+
+use super::chaos::Chaos;
+use super::generate::{crash, isolate, pause};
+use super::perturbation::Perturbation;
+use super::rng::FaultRng;
+
+impl Chaos {
+    /// Generates a storm: a fault that fires again after every few events of one kind. Most storms also raise message
+    /// latencies to about the length of the protocol's timers.
+    ///
+    /// Returns `None` if no repeatable fault family is enabled or no event can serve as a trigger.
+    pub(super) fn generate_storm(&self, rng: &mut FaultRng) -> Option<Perturbation> {
+        let mut faults = vec![Restarts, Pauses, Partitions];
+        faults.retain(|family| self.families.contains(family));
+        if faults.is_empty() || self.marks.len() + self.kinds.len() == 0 {
+            return None;
+        }
+        let mut perturbation = Perturbation::default();
+        self.add_fault_series(&faults, rng, &mut perturbation);
+        // Some bugs need two kinds of fault, such as one node losing state while another misses a message.
+        if rng.one_in(4) {
+            self.add_fault_series(&faults, rng, &mut perturbation);
+        }
+        if self.families.contains(&FaultFamily::Delays) && rng.below(8) > 0 {
+            self.delay_all(rng, &mut perturbation);
+        }
+        if self.is_fair_loss && self.families.contains(&FaultFamily::Losses) && rng.one_in(4) {
+            perturbation.duplicate = Some(rng.probability());
+        }
+        if self.families.contains(&FaultFamily::TargetedDelays) && rng.one_in(6) {
+            self.delay_message(rng, &mut perturbation);
+        }
+        Some(perturbation)
+    }
+
+    /// Adds a series of identical faults, triggered at evenly spaced counts of one kind of event, or by random sends.
+    fn add_fault_series(
+        &self,
+        faults: &[FaultFamily],
+        rng: &mut FaultRng,
+        perturbation: &mut Perturbation,
+    ) {
+        let fault = *rng.choose(faults);
+        let event = rng.below((self.marks.len() + self.kinds.len()) as u64);
+        let event = usize::try_from(event).unwrap_or(0);
+        let (first, repetitions) = (1 + rng.below(4), 4 + rng.below(10));
+        // Fire after every event, or after every few events.
+        let step = match rng.one_in(4) {
+            true => 1,
+            false => 1 + rng.below(6),
+        };
+        // A short crash tests the loss of volatile state. A long one tests the absence of the node.
+        let duration = match fault == Restarts && rng.one_in(2) {
+            true => self.latency_bound,
+            false => self.random_duration(rng),
+        };
+        // Isolate either the node that last emitted a mark, such as the leader, or a random node.
+        let target_mark = match fault == Partitions && rng.one_in(2) {
+            true => self.marks.get(rng.index(&self.marks)),
+            false => None,
+        };
+        // Only a crash between two effects of one step shows whether they are in the right order.
+        let interrupts_steps = fault == Restarts && rng.one_in(3);
+        for repetition in 0..repetitions {
+            let count = first + repetition * step;
+            let trigger = TriggerSpec::When(match self.marks.get(event) {
+                _ if interrupts_steps => TriggerEvent::AfterSends(1 + rng.below(self.sends_max)),
+                Some((mark, _)) => TriggerEvent::Mark { name: (*mark).to_owned(), count },
+                None => TriggerEvent::AfterRecv {
+                    kind: self.kinds[event - self.marks.len()].0.to_owned(),
+                    count,
+                },
+            });
+            // An event on any node can trigger an isolation. A crash or pause targets the node where the event occurs.
+            let fault = match (fault, target_mark) {
+                (Restarts, _) => crash(NodeSet::All),
+                (Pauses, _) => pause(NodeSet::All),
+                (_, Some((mark, _))) => isolate(NodeSet::Marked((*mark).to_owned())),
+                (_, None) => isolate(NodeSet::One(rng.node(self.nodes))),
+            };
+            perturbation.faults.push(fault.starting(trigger).lasting(duration));
+        }
+    }
+}

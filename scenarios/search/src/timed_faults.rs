@@ -1,0 +1,219 @@
+//! Generates the random faults of a [black box](kernel::protocol_spec::ProtocolInfo::is_black_box).
+//!
+//! Its messages reveal nothing about its state, so most faults start at random times, as with a Jepsen nemesis. They end with the main
+//! workload, which leaves the rest of the run for recovery and final reads. The others aim at the startup, at a sync or at a mark of the scenario.
+
+use std::ops::Range;
+
+use format::{
+    Drift, FaultDefinition, FaultFamily, FaultKind, NodeSet, Offset, RequestSchedule, Scenario,
+    TriggerEvent, TriggerSpec,
+};
+use kernel::id::NodeId;
+use kernel::time::SimDuration;
+use run::{FaultReport, Run};
+
+use super::generate::{crash, isolate, pause, round_duration, up_to};
+use super::perturbation::Perturbation;
+use super::rng::FaultRng;
+
+const MILLISECOND: u64 = 1_000_000;
+/// Maximum number of faults of one family in a short run. A longer run can have one in each `SLOT_MIN`.
+const SERIES_MAX: u64 = 3;
+const SLOT_MIN: u64 = 2_000 * MILLISECOND;
+
+#[derive(Clone, Debug)]
+pub(super) struct TimedFaults {
+    /// The period of the first workload entry that has an end, or else the first half of the run, in nanoseconds.
+    window: Range<u64>,
+    nodes: u32,
+    /// The nodes that are not clients, or all nodes if each one accepts requests.
+    servers: Vec<u32>,
+    clients: Vec<u32>,
+    /// The marks that faults aim at, each with its count in a run without random faults.
+    marks: Vec<(&'static str, u64)>,
+    sync_mark: Option<&'static str>,
+}
+
+impl TimedFaults {
+    pub(super) fn new(scenario: &Scenario, baseline: &Run) -> TimedFaults {
+        let stop = scenario.stop.at.as_nanos();
+        let window = scenario.workload.iter().find_map(|entry| match entry.schedule {
+            RequestSchedule::Repeated { from, until, .. } => {
+                Some(from.as_nanos()..until?.as_nanos().min(stop))
+            }
+            RequestSchedule::Once { .. } => None,
+        });
+        let (clients, servers): (Vec<_>, Vec<_>) = (0..scenario.nodes)
+            .partition(|it| scenario.protocol.roles.accepts_requests(NodeId(*it)));
+        let sync_mark = scenario.protocol.entry.info.sync_mark;
+        let is_target = |name: &str| {
+            Some(name) == sync_mark || scenario.protocol.entry.scenario_marks().any(|it| it == name)
+        };
+        TimedFaults {
+            window: window.filter(|it| !it.is_empty()).unwrap_or(0..stop / 2),
+            nodes: scenario.nodes,
+            sync_mark,
+            servers: if servers.is_empty() { clients.clone() } else { servers },
+            clients,
+            marks: baseline
+                .marks
+                .iter()
+                .filter(|it| is_target(it.0))
+                .map(|(name, it)| (*name, it.count))
+                .collect(),
+        }
+    }
+
+    /// Returns whether a fault started after the window, because its mark came late. It would leave no time for recovery.
+    pub(super) fn is_late(&self, fault: &FaultReport) -> bool {
+        fault.first.is_some_and(|it| it.at.as_nanos() > self.window.end)
+    }
+
+    /// Generates a series of faults from each of one or two families.
+    pub(super) fn generate(&self, families: &[FaultFamily], rng: &mut FaultRng) -> Perturbation {
+        // Most published bugs need a restart or a partition.
+        let weighted: Vec<FaultFamily> = families
+            .iter()
+            .flat_map(|family| match family {
+                FaultFamily::Restarts => vec![*family; 6],
+                FaultFamily::Partitions => vec![*family; 4],
+                FaultFamily::Pauses => vec![*family; 2],
+                _ => vec![*family],
+            })
+            .collect();
+        let mut perturbation = Perturbation::default();
+        for _ in 0..=rng.below(3) / 2 {
+            match weighted.get(rng.index(&weighted)) {
+                None => (),
+                Some(FaultFamily::Delays) => {
+                    perturbation.latency = Some(up_to(round_duration(MILLISECOND << rng.below(8))))
+                }
+                Some(family) => {
+                    let aimed = rng.one_in(2).then(|| self.aimed(*family, rng)).flatten();
+                    if aimed.is_none() || rng.one_in(2) {
+                        perturbation.faults.extend(self.series(*family, rng));
+                    }
+                    perturbation.faults.extend(aimed);
+                }
+            }
+        }
+        perturbation
+    }
+
+    /// Divides the window into slots, and generates one fault in each.
+    fn series(&self, family: FaultFamily, rng: &mut FaultRng) -> Vec<FaultDefinition> {
+        let count = if family == FaultFamily::Crashes {
+            1
+        } else {
+            1 + rng.below(SERIES_MAX.max((self.window.end - self.window.start) / SLOT_MIN))
+        };
+        let slot = (self.window.end - self.window.start) / count;
+        let faults = (0..count).filter_map(|index| {
+            let offset = rng.below(slot * 3 / 4) / MILLISECOND * MILLISECOND;
+            let halvings = rng.below(if family == FaultFamily::Restarts { 7 } else { 2 });
+            let longest = (slot - offset) >> halvings;
+            let duration = round_duration((longest - rng.below(longest / 2)).max(1));
+            let start = self.window.start + index * slot / MILLISECOND * MILLISECOND + offset;
+            // The node that last logged a line such as "became leader" is a better target than a random one.
+            let roles = Vec::from_iter(self.marks.iter().filter(|it| Some(it.0) != self.sync_mark));
+            let mark = roles.get(rng.index(&roles)).filter(|_| rng.one_in(2)).map(|it| it.0);
+            Some(
+                self.fault(family, mark, duration, rng)?
+                    .starting(TriggerSpec::At(SimDuration::from_nanos(start))),
+            )
+        });
+        faults.collect()
+    }
+
+    /// Generates a short fault during the startup, or at the node that emits a mark.
+    fn aimed(&self, family: FaultFamily, rng: &mut FaultRng) -> Option<FaultDefinition> {
+        if !matches!(family, FaultFamily::Restarts | FaultFamily::Pauses | FaultFamily::Partitions)
+        {
+            return None;
+        }
+        let longest = (self.window.end - self.window.start) / 4;
+        let duration = round_duration(
+            (longest >> rng.below(if family == FaultFamily::Restarts { 7 } else { 2 })).max(1),
+        );
+        let Some(&(name, total)) =
+            self.marks.get(rng.index(&self.marks)).filter(|_| !rng.one_in(4))
+        else {
+            let bound = self.window.start >> rng.below(4);
+            let start = rng.below(bound.max(1)) / MILLISECOND * MILLISECOND;
+            return Some(
+                self.fault(family, None, duration, rng)?
+                    .starting(TriggerSpec::At(SimDuration::from_nanos(start.max(MILLISECOND)))),
+            );
+        };
+        // The first syncs create the files, and are few among all syncs.
+        let bound = if rng.one_in(2) { total } else { total.min(2 << rng.below(6)) };
+        let event = TriggerEvent::Mark { name: name.to_owned(), count: 1 + rng.below(bound) };
+        Some(self.fault(family, Some(name), duration, rng)?.starting(TriggerSpec::When(event)))
+    }
+
+    /// Generates a fault. With a `mark`, its target is the node that last emitted it.
+    fn fault(
+        &self,
+        family: FaultFamily,
+        mark: Option<&str>,
+        duration: SimDuration,
+        rng: &mut FaultRng,
+    ) -> Option<FaultDefinition> {
+        let first = *self.servers.get(rng.index(&self.servers))?;
+        // The targets are one server, about half of them, or all of them.
+        let share = rng.below(4).saturating_sub(1);
+        let targets: Vec<u32> = self
+            .servers
+            .iter()
+            .copied()
+            .filter(|it| *it == first || rng.below(2) < share)
+            .collect();
+        let node = if targets.len() == 1 { NodeSet::One(first) } else { NodeSet::List(targets) };
+        let marked = mark.map(|it| NodeSet::Marked(it.to_owned()));
+        let (node, one) = (marked.clone().unwrap_or(node), marked.unwrap_or(NodeSet::One(first)));
+        let sign = *rng.choose(&[1, -1]);
+        let other = (first + 1 + rng.node(self.nodes - 1)) % self.nodes;
+        let kind = match (family, rng.below(4)) {
+            (FaultFamily::Crashes, _) => return Some(crash(one)),
+            (FaultFamily::Restarts, 0) => FaultKind::Kill { node },
+            (FaultFamily::Restarts, _) => crash(node).kind,
+            // A client that pauses while it holds a lease or a lock is a classic cause of lost updates.
+            (FaultFamily::Pauses, 0 | 1) if mark.is_none() => {
+                pause(NodeSet::One(*self.clients.get(rng.index(&self.clients))?)).kind
+            }
+            (FaultFamily::Pauses, _) => pause(node).kind,
+            (FaultFamily::Partitions, choice) if choice == 0 || mark.is_some() => isolate(one).kind,
+            (FaultFamily::Partitions, 1) => {
+                FaultKind::OneWay { from: one, to: NodeSet::One(other) }
+            }
+            (FaultFamily::Partitions, _) => {
+                let (near, far) = (0..self.nodes)
+                    .partition(|it| *it == first || *it != other && rng.below(2) == 0);
+                FaultKind::Partition { groups: vec![NodeSet::List(near), NodeSet::List(far)] }
+            }
+            (FaultFamily::Losses, _) => FaultKind::Omission {
+                node,
+                send: rng.probability(),
+                receive: kernel::random::Probability::NEVER,
+            },
+            (FaultFamily::Disks, _) => FaultKind::SlowDisk {
+                node,
+                latency: up_to(round_duration(duration.as_nanos() / 4 + 1)),
+            },
+            (FaultFamily::Clocks, 0) => {
+                FaultKind::Drift { node: one, rate: Drift::Ppm(sign * 100_000) }
+            }
+            (FaultFamily::Clocks, _) => {
+                let by = Offset::from_nanos(
+                    i64::from(sign) * ((100 * MILLISECOND) << rng.below(10)).cast_signed(),
+                );
+                return Some(FaultDefinition::new(FaultKind::Step { node: one, by }));
+            }
+            (FaultFamily::Delays | FaultFamily::TargetedDelays | FaultFamily::Byzantine, _) => {
+                return None;
+            }
+        };
+        Some(FaultDefinition::new(kind).lasting(duration))
+    }
+}

@@ -1,0 +1,215 @@
+//! Sweep metadata.
+
+use engine::trace::MODEL_VERSION;
+use format::{Amount, Dimension, Scenario, Statistic, Value};
+use registry::metrics::MESSAGES_PER_REQUEST;
+use serde::{Deserialize, Serialize};
+use serde_json::value::RawValue;
+
+use crate::columns::{Column, expression_columns};
+use crate::theory::Theory;
+
+/// Sweep metadata, stored at the start of `sweep.json` and of each shard file. It depends only on the scenario file and
+/// the overrides.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct SweepDescription {
+    /// Stormglass version.
+    pub stormglass: String,
+    /// File format version.
+    pub format: u32,
+    /// Version of the simulation semantics.
+    pub model_version: u32,
+    /// Scenario name.
+    pub scenario: String,
+    /// Hash of the ordered run IDs, the assertions, the measured metrics and the predictions. The name of the sweep
+    /// directory contains a prefix of this hash.
+    pub scenario_hash: String,
+    /// Description of the scenario.
+    pub description: String,
+    /// Swept parameters and fields.
+    pub axes: Vec<Axis>,
+    /// Number of runs per point and variant.
+    pub seeds: u32,
+    /// Variant names. The empty string is the base scenario.
+    pub variants: Vec<String>,
+    /// The protocol name of each variant. A name is empty if the protocol differs between points.
+    #[serde(default)]
+    pub protocols: Vec<String>,
+    /// Number of grid points.
+    pub points: usize,
+    /// Total number of runs.
+    pub runs: usize,
+    /// The theoretical predictions, by variant and metric.
+    #[serde(default)]
+    pub theory: Vec<Theory>,
+    /// Assertions on the sweep as a whole.
+    pub expect: Vec<String>,
+    /// The numeric columns that the rows can have.
+    #[serde(default)]
+    pub columns: Vec<Column>,
+    /// The column by which protocols are compared: `messages_per_request`, or `messages` if there is no workload.
+    #[serde(default)]
+    pub cost: String,
+    /// The columns of the metrics that the scenario predicts, asserts or requests.
+    #[serde(default)]
+    pub reported: Vec<String>,
+}
+
+impl SweepDescription {
+    /// Returns the column with this name.
+    #[must_use]
+    pub fn column(&self, name: &str) -> Option<&Column> {
+        self.columns.iter().find(|column| column.name == name)
+    }
+
+    /// Adds what the scenario of one point contributes. The variants of the first point must come first, in order.
+    pub(super) fn add_scenario(
+        &mut self,
+        variant: usize,
+        scenario: &Scenario,
+        columns: Vec<Column>,
+    ) {
+        match self.protocols.get_mut(variant) {
+            None => self.protocols.push(scenario.protocol_name.to_owned()),
+            Some(name) if name != scenario.protocol_name => name.clear(),
+            Some(_) => (),
+        }
+        if scenario.workload.is_empty() {
+            "messages".clone_into(&mut self.cost);
+        }
+        for column in columns {
+            if self.column(&column.name).is_none() {
+                self.columns.push(column);
+            }
+        }
+    }
+
+    /// Adds a prediction. If the points of a variant have different formulas, the prediction has none.
+    pub(super) fn add_theory(&mut self, theory: Theory) {
+        let is_same_curve = |other: &&mut Theory| {
+            (&other.variant, &other.metric) == (&theory.variant, &theory.metric)
+        };
+        match self.theory.iter_mut().find(is_same_curve) {
+            None => self.theory.push(theory),
+            Some(other) if other.formula != theory.formula => other.formula.clear(),
+            Some(_) => (),
+        }
+    }
+
+    /// Selects the reported columns, once all columns are known. A requested distribution is reported as its median
+    /// and its 99th percentile, and a requested gauge as its mean and its maximum.
+    pub(super) fn select_reported(&mut self, base: &Scenario) {
+        let sweep = &base.sweep;
+        let with_label = |label: String| self.columns.iter().find(|it| it.label == label);
+        let predicted = sweep.theory.iter().filter_map(|it| with_label(it.metric.clone()));
+        let asserted = sweep
+            .expect
+            .iter()
+            .filter_map(|assertion| self.columns.iter().find(|it| it.holds(assertion.metric())));
+        let requested = sweep.measure.iter().flat_map(|metric| {
+            let statistic = |statistic: Statistic| with_label(format!("{statistic}({metric})"));
+            let columns = match statistic(Statistic::Percentile(500)) {
+                Some(median) => [Some(median), statistic(Statistic::Percentile(990))],
+                None => [Statistic::Mean, Statistic::Max].map(statistic),
+            };
+            columns.into_iter().flatten().chain(with_label(metric.clone()))
+        });
+        let names = predicted.chain(asserted).chain(requested).map(|it| it.name.clone());
+        let mut reported = Vec::new();
+        for name in names.chain(expression_columns(base).map(|(column, ..)| column.name)) {
+            if !reported.contains(&name) {
+                reported.push(name);
+            }
+        }
+        self.reported = reported;
+    }
+}
+
+impl PartialEq for SweepDescription {
+    fn eq(&self, other: &SweepDescription) -> bool {
+        // Serialization is canonical, so equal values produce equal JSON.
+        serde_json::to_string(self).ok() == serde_json::to_string(other).ok()
+    }
+}
+
+/// A swept parameter or field, with its values.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Axis {
+    /// Parameter name or field path.
+    pub name: String,
+    /// The values as JSON numbers, strings or booleans.
+    pub values: Vec<Box<RawValue>>,
+    /// The values in base units (`ns`, `bytes` or `bit/s`), if they are durations, sizes or rates.
+    #[serde(skip_serializing_if = "Option::is_none", default)]
+    pub numeric_values: Option<NumericValues>,
+}
+
+/// Axis values converted to a base unit.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct NumericValues {
+    /// Base unit: `ns`, `bytes` or `bit/s`.
+    pub unit: String,
+    /// One number per axis value.
+    pub numbers: Vec<f64>,
+}
+
+pub(super) fn describe(
+    scenario: &Scenario,
+    variants: Vec<String>,
+    points: usize,
+) -> SweepDescription {
+    let sweep = &scenario.sweep;
+    let axes = sweep.axes.iter().map(|axis| {
+        let values = axis.values.iter().map(to_json).collect();
+        Axis { name: axis.name.clone(), values, numeric_values: numeric_values(&axis.values) }
+    });
+    let seeds = sweep.seeds.count();
+    SweepDescription {
+        stormglass: env!("CARGO_PKG_VERSION").to_owned(),
+        format: 2,
+        model_version: MODEL_VERSION,
+        scenario: scenario.name.clone(),
+        scenario_hash: String::new(),
+        description: scenario.description.clone(),
+        axes: axes.collect(),
+        seeds,
+        points,
+        runs: points * variants.len() * seeds as usize,
+        variants,
+        protocols: Vec::new(),
+        theory: Vec::new(),
+        columns: Vec::new(),
+        cost: MESSAGES_PER_REQUEST.to_owned(),
+        reported: Vec::new(),
+        expect: sweep.expect.iter().map(|assertion| assertion.text.clone()).collect(),
+    }
+}
+
+/// Converts the values to their base unit. Returns `None` unless all are quantities of the same dimension.
+fn numeric_values(values: &[Value]) -> Option<NumericValues> {
+    let amount = |value: &Value| match value {
+        Value::Amount(amount) => Some(*amount),
+        _ => None,
+    };
+    let amounts: Vec<Amount> = values.iter().map(amount).collect::<Option<_>>()?;
+    let first = amounts.first()?.dimension;
+    let unit = match first {
+        Dimension::Time => "ns",
+        Dimension::Size => "bytes",
+        Dimension::Rate => "bit/s",
+    };
+    let have_same_dimension = amounts.iter().all(|amount| amount.dimension == first);
+    have_same_dimension.then(|| NumericValues {
+        unit: unit.to_owned(),
+        numbers: amounts.iter().map(|amount| amount.value).collect(),
+    })
+}
+
+fn to_json(value: &Value) -> Box<RawValue> {
+    let json = match value {
+        Value::Text(_) | Value::Amount(_) => serde_json::Value::from(value.to_string()).to_string(),
+        Value::Number(_) | Value::Bool(_) => value.to_string(),
+    };
+    // Finite numbers and booleans print as valid JSON, and strings were quoted above.
+    RawValue::from_string(json).unwrap_or_else(|_| RawValue::NULL.to_owned())
+}

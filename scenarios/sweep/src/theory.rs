@@ -1,0 +1,156 @@
+//! Theoretical predictions for a sweep point, from the scenario file and from the protocol's documented message
+//! complexity.
+
+use format::overlay::TopologySpec;
+use format::{
+    NodeSet, Overrides, PredictedValues, Prediction, RequestSchedule, Scenario, SourceId, Sources,
+    Sweep, Value, WorkloadEntry, evaluate_formula, evaluate_threshold, read,
+};
+use kernel::id::NodeId;
+use kernel::protocol_spec::MessageComplexity;
+use registry::metrics::MESSAGES_PER_REQUEST;
+use registry::{LinkGuarantee, RegistryEntry};
+use serde::{Deserialize, Serialize};
+
+/// A theoretical prediction for a metric.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Theory {
+    /// The variant that the prediction applies to. Empty for the base scenario.
+    pub variant: String,
+    /// The predicted metric.
+    pub metric: String,
+    /// An expression over the parameters. Empty if the source gives a table of values instead.
+    pub formula: String,
+    /// Citation. Empty for the message costs that `stormglass list protocols` prints.
+    #[serde(skip_serializing_if = "String::is_empty", default)]
+    pub source: String,
+}
+
+/// Returns the predictions for a point, each with its value there. `cost` is the result of [`documented_cost`].
+///
+/// A variant does not inherit the predictions of the `base` scenario, because it changes what they describe. The
+/// predictions in the file take precedence over the documented cost.
+pub(super) fn predictions(
+    base: &Sweep,
+    scenario: &Scenario,
+    cost: Option<(&str, f64)>,
+) -> Vec<(Theory, Option<f64>)> {
+    let (_, variant) = scenario.name_and_variant();
+    let theory = |metric: &str, formula: &str, source: &str| Theory {
+        variant: variant.unwrap_or_default().to_owned(),
+        metric: metric.to_owned(),
+        formula: formula.to_owned(),
+        source: source.to_owned(),
+    };
+    let sweep = &scenario.sweep;
+    let is_inherited = variant.is_some() && sweep.theory == base.theory;
+    let mut all = Vec::new();
+    for prediction in sweep.theory.iter().filter(|_| !is_inherited) {
+        let formula = match &prediction.values {
+            PredictedValues::Formula(text) => text.as_str(),
+            PredictedValues::Table(..) => "",
+        };
+        let value = predicted_value(prediction, scenario);
+        all.push((theory(&prediction.metric, formula, &sweep.source), value));
+    }
+    let Some((formula, value)) = cost else {
+        return all;
+    };
+    let total = total_messages(scenario, formula, value).map(|total| ("messages", total));
+    let per_request = (MESSAGES_PER_REQUEST, (formula.to_owned(), value));
+    for (metric, (formula, value)) in total.into_iter().chain([per_request]) {
+        if all.iter().all(|(other, _)| other.metric != metric) {
+            all.push((theory(metric, &formula, ""), Some(value)));
+        }
+    }
+    all
+}
+
+fn predicted_value(prediction: &Prediction, scenario: &Scenario) -> Option<f64> {
+    match &prediction.values {
+        PredictedValues::Formula(text) => evaluate_threshold(text, &|name| param(scenario, name)),
+        PredictedValues::Table(name, table) => {
+            let actual = param(scenario, name)?.as_number()?;
+            // Axis values are computed, so allow for rounding errors.
+            let is_close = |value: f64| (value - actual).abs() <= 1e-9 * actual.abs().max(1e-9);
+            let found = table.iter().find(|(value, _)| is_close(*value));
+            found.map(|(_, predicted)| *predicted)
+        }
+    }
+}
+
+fn param(scenario: &Scenario, name: &str) -> Option<Value> {
+    let (_, text) = scenario.params.iter().find(|(param, _)| param == name)?;
+    Some(Value::parse(text))
+}
+
+/// Returns the formula and the value of the protocol's messages per request. Returns `None` unless the protocol
+/// documents an exact cost for the scenario's settings, the topology is a complete graph, and each workload entry is
+/// at a single node to which that cost applies.
+pub(super) fn documented_cost(
+    sources: &Sources,
+    file: SourceId,
+    overrides: &Overrides,
+    scenario: &Scenario,
+    registry: &[RegistryEntry],
+) -> Option<(&'static str, f64)> {
+    let name = scenario.protocol_name;
+    let entry = registry.iter().find(|entry| entry.info.name == name)?;
+    let MessageComplexity::Exact(costs) = entry.info.messages else {
+        return None;
+    };
+    let has_documented_cost = |entry: &WorkloadEntry| matches!(entry.node, NodeSet::One(node) if scenario.protocol.instrumentation.coordinator != Some(NodeId(node)));
+    if scenario.topology != TopologySpec::Complete
+        || scenario.workload.is_empty()
+        || !scenario.workload.iter().all(has_documented_cost)
+    {
+        return None;
+    }
+    let matches_arguments = |arguments: &str| {
+        let mut sources = sources.clone();
+        let mut overrides = overrides.clone();
+        let text = match arguments {
+            "" => format!("protocol={name}"),
+            arguments => format!("protocol={name}({arguments})"),
+        };
+        overrides.sets.push(sources.add("form", text));
+        let read = read(&sources, file, &overrides, registry).scenario;
+        read.is_some_and(|read| read.protocol_text == scenario.protocol_text)
+    };
+    let unconditional_costs = costs.iter().filter(|cost| cost.kinds.is_empty());
+    let cost = unconditional_costs.into_iter().find(|cost| matches_arguments(cost.arguments))?;
+    let lookup = |name: &str| (name == "n").then(|| f64::from(scenario.nodes));
+    Some((cost.to_others, evaluate_formula(cost.to_others, &lookup)?))
+}
+
+/// Returns the formula and the value of a run's message count, given the cost of one request. Returns `None` if the
+/// links add messages or the workload has repeated entries.
+fn total_messages(scenario: &Scenario, formula: &str, value: f64) -> Option<(String, f64)> {
+    let links = &scenario.links;
+    let has_no_overhead =
+        links.is_assumed() || links.guarantee() == LinkGuarantee::FairLoss && !links.is_tcp();
+    let is_single = |entry: &WorkloadEntry| matches!(entry.schedule, RequestSchedule::Once { .. });
+    if !has_no_overhead || !scenario.workload.iter().all(is_single) {
+        return None;
+    }
+    let requests = u32::try_from(scenario.workload.len()).ok()?;
+    let total = match requests {
+        1 => formula.to_owned(),
+        _ if is_product(formula) => format!("{requests}*{formula}"),
+        _ => format!("{requests}*({formula})"),
+    };
+    Some((total, value * f64::from(requests)))
+}
+
+/// Returns whether the formula has no `+` or `-` outside parentheses.
+fn is_product(formula: &str) -> bool {
+    let mut depth = 0_i32;
+    formula.chars().all(|character| {
+        depth += match character {
+            '(' => 1,
+            ')' => -1,
+            _ => 0,
+        };
+        depth > 0 || !matches!(character, '+' | '-')
+    })
+}
