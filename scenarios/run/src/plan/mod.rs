@@ -192,8 +192,7 @@ fn all_faults(scenario: &Scenario) -> impl Iterator<Item = Option<FaultReport>> 
         })
     });
     let all = scenario_faults.chain(network::fault_reports(scenario)).chain(interleaving);
-    let mut numbers = 0..;
-    all.map(move |fault| Some(FaultReport { number: numbers.next()?, ..fault? }))
+    all.zip(0..).map(|(fault, number)| Some(FaultReport { number, ..fault? }))
 }
 
 /// Returns the description of a fault, with the names of its nodes. Those of `scenario.faults` are costly, so reports start without them.
@@ -227,14 +226,16 @@ pub(crate) fn stable_fault_names(scenario: &Scenario) -> Vec<FaultName> {
 
 /// Returns all faults with the number of times each one fired, network faults first.
 pub(super) fn fault_reports(scenario: &Scenario, counts: &[sim::FaultCount]) -> Vec<FaultReport> {
-    let mut all = Vec::new();
-    all_faults(scenario).flatten().for_each(|fault| {
-        if let Some(count) = counts.get(fault.number as usize) {
-            let (fired, first, fired_after_stop) =
-                (count.fired, count.first, count.fired_after_stop);
-            all.push(FaultReport { fired, first, fired_after_stop, ..fault });
-        }
-    });
+    let with_count = |(fault, count): (Option<FaultReport>, &sim::FaultCount)| {
+        let fired = count.fired;
+        fault.map(|fault| FaultReport {
+            fired,
+            first: count.first,
+            fired_after_stop: count.fired_after_stop,
+            ..fault
+        })
+    };
+    let mut all = Vec::from_iter(all_faults(scenario).zip(counts).filter_map(with_count));
     all.rotate_left(scenario.faults.len());
     all
 }
