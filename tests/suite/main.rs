@@ -58,6 +58,7 @@ mod scale;
 mod scripts;
 mod search;
 mod stacks;
+mod standard_ron;
 mod swarm;
 mod sweep;
 mod tiers;

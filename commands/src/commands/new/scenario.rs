@@ -390,6 +390,7 @@ mod tests {
         let mut failures = Vec::new();
         for entry in registry.entries() {
             let text = generate_scenario(registry, &reference, entry, "mine");
+            assert!(ron::from_str::<ron::Value>(&text).is_ok(), "not standard RON: {text}");
             let mut sources = Sources::new();
             let file = sources.add("mine.ron", text.as_str());
             let read_result = read(&sources, file, &Overrides::default(), registry.entries());
