@@ -23,7 +23,7 @@ const MAX_FILE_SIZE: u64 = 64 << 20;
 #[derive(Clone, Copy, Debug)]
 enum Input<'r> {
     /// `-`.
-    StandardInput,
+    Stdin,
     /// The name of a built-in scenario, if no file has that name.
     BuiltIn(&'r LibraryFile),
     /// A `.ron` file.
@@ -39,7 +39,7 @@ enum Input<'r> {
 impl<'r> Input<'r> {
     fn classify(registry: &'r Registry, path: &Path) -> Input<'r> {
         if path.as_os_str() == "-" {
-            Input::StandardInput
+            Input::Stdin
         } else if is_bundle(path) {
             Input::Bundle
         } else if path.is_dir() {
@@ -82,7 +82,7 @@ impl ScenarioFile {
             Input::BuiltIn(file) => (Path::new(file.path), Trust::NamedByUser),
             Input::Other => (path, received),
             Input::Scenario | Input::Directory if is_part_of_results(path) => (path, received),
-            Input::Scenario | Input::Directory | Input::StandardInput => (path, Trust::NamedByUser),
+            Input::Scenario | Input::Directory | Input::Stdin => (path, Trust::NamedByUser),
         };
         Ok(ScenarioFile { path: path.to_owned(), trust, bundle: None })
     }

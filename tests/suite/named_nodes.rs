@@ -221,8 +221,9 @@ fn try_read(fixture: &Fixture) -> Result<Scenario, String> {
 
 /// Returns a valid scenario, after checking that its resolved text describes the same scenario.
 fn scenario(fixture: &Fixture) -> Scenario {
-    let scenario = try_read(fixture).unwrap();
-    let again = try_read(&Fixture::new(&scenario.resolved_text())).unwrap();
+    let scenario = try_read(fixture).expect("the scenario should be valid");
+    let again = try_read(&Fixture::new(&scenario.resolved_text()))
+        .expect("the resolved text should be valid");
     assert_eq!(again.identity(), scenario.identity());
     scenario
 }

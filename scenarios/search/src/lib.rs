@@ -117,7 +117,7 @@ impl ScenarioLoader<'_> {
             received.read(&tree)
         });
         let mut scenario = scenario
-            .filter(|it| crate::settings::is_variation_of(&it, current))
+            .filter(|it| crate::settings::is_variation_of(it, current))
             .ok_or(ReplayError::Incompatible)?;
         scenario.inherit_permit(current);
         let verdict = failure_verdict(&run_without_explanations(&scenario, false));

@@ -67,7 +67,7 @@ pub(super) fn sample(
         }
     };
     let percent = *rng.choose(&[25, 50, 75]);
-    for setting in eligible_settings(&base) {
+    for setting in eligible_settings(base) {
         if rng.below(100) < percent && !setting.variation.values.is_empty() {
             let value = rng.choose(setting.variation.values);
             apply(&|tree| set_value(tree, setting, value));
@@ -154,7 +154,7 @@ fn parent_struct<'t>(tree: &'t mut RonValue, setting: &FreeSetting) -> Option<&'
 fn random_jobs(base: &Scenario, rng: &mut FaultRng) -> Vec<String> {
     let variations = base.protocol.spec.sample_operations().iter();
     let operations: Vec<&str> = variations
-        .filter(|variation| allows_variation(&base, variation))
+        .filter(|variation| allows_variation(base, variation))
         .flat_map(|variation| variation.values.iter().copied())
         .collect();
     let takes_requests = |node: &u32| base.protocol.roles.accepts_requests(NodeId(*node));

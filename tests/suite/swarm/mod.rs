@@ -106,7 +106,7 @@ fn every_declared_setting_is_sampled() {
     let (mut declared, mut sampled) = (BTreeSet::new(), BTreeSet::new());
     for_each_search(|search| {
         let mut unset: BTreeSet<&str> =
-            search::varied_settings(&search.scenario).into_iter().collect();
+            search::varied_settings(search.scenario).into_iter().collect();
         let protocol = search.scenario.protocol_name;
         declared.extend(unset.iter().map(|name| format!("{protocol}.{name}")));
         unset.retain(|name| !sampled.contains(&format!("{protocol}.{name}")));

@@ -179,7 +179,7 @@ impl ScenarioCheck<'_> {
         }
         if self.args.vary_settings {
             chaos = chaos.map(Chaos::vary_settings);
-            let (name, settings) = (&scenario.name, search::varied_settings(&scenario).join(", "));
+            let (name, settings) = (&scenario.name, search::varied_settings(scenario).join(", "));
             out.note(match settings.as_str() {
                 "" => format!("{name}: no settings to vary; a protocol declares them with `vary`, and those that the scenario sets stay fixed"),
                 _ => format!("{name}: varying {settings}"),

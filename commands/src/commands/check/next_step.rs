@@ -62,7 +62,7 @@ impl ScenarioCheck<'_> {
             coverage.marks.values().chain(coverage.message_kinds.values()).any(|it| *it == 0);
         if has_unreached
             && !self.args.vary_settings
-            && !search::varied_settings(&scenario).is_empty()
+            && !search::varied_settings(scenario).is_empty()
         {
             return check(
                 &["--vary-settings"],

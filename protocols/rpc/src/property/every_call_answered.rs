@@ -34,6 +34,12 @@ enum ExpectedEvent<Q> {
     End(IdempotencyKey),
 }
 
+impl<S: Service> Default for EveryCallAnswered<S> {
+    fn default() -> Self {
+        Self::new()
+    }
+}
+
 impl<S: Service> EveryCallAnswered<S> {
     /// Creates a checker for any number of processes.
     pub const fn new() -> Self {
