@@ -96,9 +96,8 @@ pub use explore::{
     Bounds, Counterexample, Evidence, Exploration, ExplorationEnd, ExplorationProgress,
     ExploreError, PropertyCoverage, Violated,
 };
-pub use faults::fault::{
-    Action, DiskFault, Fault, FaultDuration, NetworkPartition, NodeBitSet, Trigger,
-};
+pub use faults::fault::{Action, DiskFault, Fault, FaultDuration, NodeBitSet, Trigger};
+pub use faults::partition::NetworkPartition;
 pub use footprint::BYTES_PER_NODE;
 pub use gauges::GaugeStats;
 pub use interleaving::{Interleaving, InterleavingStep, StepAction};

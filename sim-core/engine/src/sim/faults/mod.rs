@@ -14,7 +14,8 @@ use kernel::time::{SimDuration, SimTime};
 
 use crate::sim::net::degradation::Degradation;
 use crate::sim::outcome::FaultRepair;
-use fault::{Action, Fault, NetworkPartition};
+use fault::{Action, Fault};
+use partition::NetworkPartition;
 use triggers::Triggers;
 
 /// A scheduled transition of a fault, with the fault's index in the list.

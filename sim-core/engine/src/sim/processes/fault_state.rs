@@ -2,7 +2,6 @@
 
 use std::collections::VecDeque;
 
-use crate::sim::net::degradation::Degradation;
 use kernel::id::NodeId;
 use kernel::random::{Probability, Sampler};
 use kernel::time::SimDuration;
@@ -11,6 +10,7 @@ use super::busy::{PendingInput, Work};
 use super::clock::NodeClock;
 use super::disk::DiskFaults;
 use crate::sim::faults::fault::NodeBitSet;
+use crate::sim::net::degradation::Degradation;
 
 /// The status and fault flags of a node. A single test of the flags can rule out all faults. The clock, disk and
 /// Byzantine flags stay set after their fault ends. [`FaultState`] holds the faults that are currently active.
