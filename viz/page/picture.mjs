@@ -1,4 +1,4 @@
-// Takes the README screenshot of the trace viewer: `node picture.mjs PAGE.html ../pictures/run.png`. Requires Chromium.
+// Takes the guide's screenshot of the trace viewer: `node picture.mjs PAGE.html ../pictures/run.png`. Requires Chromium.
 
 import { resolve } from "node:path";
 import { chromium } from "playwright-core";

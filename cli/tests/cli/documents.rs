@@ -5,7 +5,10 @@ use std::path::{Path, PathBuf};
 
 use trycmd::TestCases;
 
-use crate::common::{BUILD_ID, add_library, repository_root, temp_dir};
+use crate::common::{BUILD_ID, add_library, repository_root, run_combined, temp_dir};
+
+/// The scenario that the README shows.
+const EXAMPLE: &str = "examples/hello.ron";
 
 /// Reads a page, with LF line endings.
 fn read_page(page: &Path) -> String {
@@ -25,7 +28,7 @@ fn list_pages(directory: &str) -> Vec<PathBuf> {
 }
 
 /// Copies the README and the guide. For trycmd, each page gets a separate working directory that contains only the
-/// scenario library.
+/// scenario library and [`EXAMPLE`].
 fn copy_guide(directory: &Path) -> Vec<PathBuf> {
     let root = repository_root();
     fs::create_dir(directory.join("docs")).expect("creating the directory should succeed");
@@ -38,6 +41,9 @@ fn copy_guide(directory: &Path) -> Vec<PathBuf> {
         let working_dir = copy_path.with_extension("in");
         fs::create_dir(&working_dir).expect("creating the directory should succeed");
         add_library(&working_dir);
+        fs::create_dir(working_dir.join("examples"))
+            .expect("creating the directory should succeed");
+        fs::copy(root.join(EXAMPLE), working_dir.join(EXAMPLE)).expect("the example should exist");
         *page = copy_path;
     }
     guide
@@ -95,6 +101,17 @@ fn slow_documented_commands_match_their_output() {
     run_guide("console,ignore", &[]);
 }
 
+#[test]
+fn the_fix_in_the_readme_makes_its_example_pass() {
+    let example = read_page(&repository_root().join(EXAMPLE));
+    assert!(read_page(&repository_root().join("README.md")).contains(&example));
+    let directory = temp_dir();
+    let fixed = example.replace("BestEffortMulticast", "EagerMulticast");
+    fs::write(directory.path().join("hello.ron"), fixed).unwrap();
+    let (output, code) = run_combined(directory.path(), &["run", "hello.ron", "--strict"]);
+    assert_eq!(code, Some(0), "{output}");
+}
+
 /// Returns a page's text without its code.
 fn text_without_code(page: &Path) -> String {
     let text = read_page(page);
@@ -116,7 +133,9 @@ fn anchor(heading: &str) -> String {
 fn links_resolve_to_files_and_headings() {
     let directories = ["", "examples", "tests/bench", "docs", "cli/tests/commands"];
     let mut broken_links = Vec::new();
-    for page in directories.into_iter().flat_map(list_pages) {
+    let crates = fs::read_dir(repository_root().join("protocols")).unwrap();
+    let readmes = crates.map(|it| it.unwrap().path().join("README.md")).filter(|it| it.exists());
+    for page in directories.into_iter().flat_map(list_pages).chain(readmes) {
         for rest in text_without_code(&page).split("](").skip(1) {
             let link = rest.split(')').next().unwrap_or_default();
             if link.contains("://") {
