@@ -91,7 +91,7 @@ impl FaultValue for NodeId {
 /// Declares an enum whose variants are keywords of the scenario format, and the table of their examples and parsers.
 ///
 /// A variant is written as `Name("example", metadata) { fields }`. A field is written as `name: Type = form`, or as
-/// `name: Type => parser` if a custom parser declares its syntax. The first line of each docstring is the help text.
+/// `name: Type => parser` if a custom parser declares its syntax. Each docstring is the help text.
 ///
 /// The order of the fields is that of the positional arguments.
 macro_rules! declare_keywords {
@@ -99,9 +99,9 @@ macro_rules! declare_keywords {
         $(#[$about:meta])*
         pub enum $name:ident in $table:ident: $metadata_type:ty = $vocabulary:tt
         $(
-            #[doc = $help:literal] $(#[doc = $details:literal])*
+            $(#[doc = $help:literal])+
             $variant:ident($example:literal $(, $metadata:expr)?) {$(
-                #[doc = $field_help:literal] $(#[doc = $field_details:literal])*
+                $(#[doc = $field_help:literal])+
                 $field:ident: $type:ty $(= $form:expr)? $(=> $parser:expr)?,
             )*}
         )+
@@ -109,19 +109,21 @@ macro_rules! declare_keywords {
         $(#[$about])*
         #[derive(Clone, Debug, PartialEq)]
         pub enum $name {$(
-            #[doc = $help] #[doc = ""] $(#[doc = $details])*
+            $(#[doc = $help])+
             $variant {$(
-                #[doc = $field_help] #[doc = ""] $(#[doc = $field_details])*
+                $(#[doc = $field_help])+
                 $field: $type,
             )*},
         )+}
 
         options! {
             pub(super) $table: ($metadata_type, OptionParser<$name>) = $vocabulary
-            $(#[doc = $help] $example => (($($metadata)?), |_fields| $name::$variant {$(
-                $field:
-                    $(_fields.field(stringify!($field), $form, $field_help.trim_ascii_start()))?
-                    $({ let parse: OptionParser<$type> = $parser; parse(_fields) })?,
+            $($(#[doc = $help])+ $example => (($($metadata)?), |_fields| $name::$variant {$(
+                $field: {
+                    let _help = concat!($($field_help),+).trim_ascii_start();
+                    $(_fields.field(stringify!($field), $form, _help))?
+                    $({ let parse: OptionParser<$type> = $parser; parse(_fields) })?
+                },
             )*}),)+
         }
 

@@ -163,20 +163,20 @@ declare_keywords! {
         /// The change, which is at a random position
         damage: FileDamage = FILE_DAMAGES.choice().or(FileDamage::FlipBit),
     }
+    // The node keeps its disk contents in case it rejoins.
     /// A node leaves the group, and notifies its peers if the protocol supports that
-    /// The node keeps its disk contents in case it rejoins.
     Leave("Leave(node: 3, at: \"5s\")", timing(OnTrigger, Never)) {
         /// Nodes that leave the group
         node: NodeSet = fault_targets(),
     }
+    // If no earlier fault makes the node leave, it starts the run outside the group.
     /// A node joins the group for the first time, or rejoins after leaving
-    /// If no earlier fault makes the node leave, it starts the run outside the group.
     Join("Join(node: 3, at: \"10s\")", timing(AtTime, Never)) {
         /// Nodes that join the group
         node: NodeSet = nodes(),
     }
+    // No node leaves after the end, but absent nodes still rejoin.
     /// Nodes leave and rejoin at random times
-    /// No node leaves after the end, but absent nodes still rejoin.
     Churn(
         "Churn(node: 4..=7, session_length: Exponential(mean: \"30s\"), downtime: Exponential(mean: \"10s\"), until: \"5min\")",
         timing(OptionalTime, Window)
@@ -211,8 +211,8 @@ declare_keywords! {
         /// Multiplier for service times, such as the time to handle a call
         factor: f64 = number(1.0..=1000.0),
     }
+    // At least one of the probabilities is positive.
     /// A node drops messages that it sends or receives
-    /// At least one of the probabilities is positive.
     Omission("Omission(node: 2, send: 0.3, receive: 0.1, until: \"5s\")", ONGOING) {
         /// Nodes that drop messages
         node: NodeSet = fault_targets(),
@@ -225,12 +225,12 @@ declare_keywords! {
     Byzantine("Byzantine(node: 7, behavior: [Silent(to: [0, 1]), Replay()], at: \"1ms\")", timing(OptionalTrigger, Never)) {
         /// Nodes that the adversary controls
         node: NodeSet = nodes(),
+        // The list has 1 to 64 entries.
         /// Behaviors of the Byzantine nodes
-        /// The list has 1 to 64 entries.
         behavior: Vec<BehaviorSpec> = list(BEHAVIORS.form_with(BehaviorSpec::parse)).required(),
     }
+    // The attacker has no keys. The fault fires once per captured message.
     /// A passive attacker captures messages, and can read them unless the links are encrypted
-    /// The attacker has no keys. The fault fires once per captured message.
     Eavesdrop("Eavesdrop(from: 0, to: [1, 2], at: \"1ms\", for: \"1s\")", ONGOING) {
         /// Senders whose messages are captured
         from: NodeSet = fault_targets().or(NodeSet::All),
@@ -267,8 +267,8 @@ declare_keywords! {
     FailingDisk("FailingDisk(node: 0, p: 0.01)", ONGOING) {
         /// Nodes with failing disks. A failed write stops the process.
         node: NodeSet = fault_targets(),
+        // Always positive.
         /// Probability that a write fails
-        /// Always positive.
         p: Probability = probability(),
     }
     /// A wall clock has a constant offset
@@ -285,8 +285,8 @@ declare_keywords! {
         /// Drift rate
         rate: Drift => parse_drift,
     }
+    // The offset is permanent, and never zero.
     /// A wall clock jumps forward or backward
-    /// The offset is permanent, and never zero.
     Step("Step(node: 0, by: \"-500ms\", at: \"1s\")", timing(OnTrigger, Instant)) {
         /// Nodes whose wall clocks jump
         node: NodeSet = fault_targets(),
@@ -305,8 +305,8 @@ declare_keywords! {
         /// Receivers that the senders cannot reach
         to: NodeSet = fault_targets(),
     }
+    // At least one of `loss` and `delay` is set.
     /// The network loses or delays more messages for a while, but no node is faulty
-    /// At least one of `loss` and `delay` is set.
     Degrade("Degrade(from: 0, to: [1, 2], delay: \"300ms\", at: \"1ms\", for: \"2s\")", ONGOING) {
         /// Senders of the affected channels
         from: NodeSet = fault_targets().or(NodeSet::All),
@@ -317,14 +317,14 @@ declare_keywords! {
         /// Distribution of the delay that is added to each message, even beyond the bound of partial synchrony
         delay: Option<Delay> = optional(delay_distribution()),
     }
+    // Requires at least 3 nodes.
     /// Two halves of the cluster can reach one bridge node, but not each other
-    /// Requires at least 3 nodes.
     Bridge("Bridge(node: 4, at: \"1s\", until: \"3s\")", PARTITION) {
         /// Node that both halves can reach
         node: NodeId = node(),
     }
+    // The nodes form a ring, and each can reach only its nearest neighbors. Requires at least 4 nodes.
     /// Every node can reach a majority, but no two nodes reach the same majority
-    /// The nodes form a ring, and each can reach only its nearest neighbors. Requires at least 4 nodes.
     MajorityRing("MajorityRing(at: \"1s\", until: \"3s\")", PARTITION) {
     }
     /// A node is disconnected from all other nodes
@@ -332,8 +332,8 @@ declare_keywords! {
         /// Nodes to isolate
         node: NodeSet = fault_targets(),
     }
+    // This placeholder has no effect in a single run.
     /// `stormglass check` injects different random faults in each run
-    /// This placeholder has no effect in a single run.
     Chaos("Chaos(except: [Clocks])", timing(AtStart, Never)) {
         /// Fault families and the maximum number of faulty nodes
         settings: ChaosSettings => chaos,

@@ -52,18 +52,18 @@ impl<T: Copy + PartialEq> OptionTable<T> {
     }
 }
 
-/// Declares an [`OptionTable`]. Each option has a one-line description, an example that starts with its name, and a
+/// Declares an [`OptionTable`]. Each option has a description, an example that starts with its name, and a
 /// value.
 macro_rules! options {
     (
         $(#[$about:meta])*
         $vis:vis $name:ident: $kind:ty = { $($field:ident: $value:expr),+ $(,)? }
-        $(#[doc = $meaning:literal] $example:literal => $values:expr,)+
+        $($(#[doc = $meaning:literal])+ $example:literal => $values:expr,)+
     ) => {
         $(#[$about])*
         $vis static $name: $crate::syntax::choices::OptionTable<$kind> = $crate::syntax::choices::OptionTable {
             vocabulary: $crate::syntax::vocabulary::Vocabulary {
-                words: &[$($crate::syntax::vocabulary::Word::new($meaning, $example)),+],
+                words: &[$($crate::syntax::vocabulary::Word::new(concat!($($meaning),+), $example)),+],
                 $($field: $value,)+
                 ..$crate::syntax::vocabulary::NOTHING
             },
