@@ -263,7 +263,9 @@ fn exit_with_error(mut error: clap::Error, registry: &Registry) -> ! {
     }
     if error.kind() == ErrorKind::UnknownArgument && flag.starts_with("--") {
         let takes_scenario = ["run", "check", "sweep", "explore"].contains(&invoked.get_name());
-        if let Some(path) = scenario_field(&flag[2..], registry).filter(|_| takes_scenario) {
+        if let Some(path) = scenario_field(&flag[2..], registry)
+            && takes_scenario
+        {
             exit_with_message(&format!(
                 "unknown option `{flag}`: if the scenario has a parameter for `{path}`, use `-p NAME=VALUE`; otherwise use `--set {path}=VALUE`"
             ));

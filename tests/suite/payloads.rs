@@ -95,7 +95,7 @@ fn a_closed_loop_never_exceeds_its_clients() {
     let services = r#"services: {"client": (calls: {"api": [Timeout("9ms"), Retry(3)]}), "api": (on: {"get": [Io("5ms")]})}"#;
     // The last field returns the identity of the request that an output completes.
     type Completion = fn(&str) -> Option<&str>;
-    let call: Completion = |it| it.split(' ').next().filter(|_| it.contains(" attempt"));
+    let call: Completion = |it| if it.contains(" attempt") { it.split(' ').next() } else { None };
     let systems: [(&str, &str, Completion); 6] = [
         ("nodes: 3, protocol: Raft", r#"node: 1, do: Append("x")"#, |it| {
             Some(it.split_once(": ")?.1)
@@ -124,7 +124,9 @@ fn a_closed_loop_never_exceeds_its_clients() {
             (history.iter().find(|it| it.0).unwrap().1, 0, BTreeSet::new());
         for (is_request, _, text) in history.iter().filter(|it| it.1 == client) {
             requests += usize::from(*is_request);
-            completed.extend(completion(text).filter(|_| !is_request));
+            if !is_request {
+                completed.extend(completion(text));
+            }
             assert!(
                 requests <= completed.len() + 4,
                 "{fields}: {:?}",

@@ -105,7 +105,12 @@ fn act_at_random(
                 match session.inject(&format!("{kind}({fields}")) {
                     // Some faults apply only to some protocols, or to nodes that are up.
                     Err(ScriptError::Invalid(_) | ScriptError::Unsupported(_)) => continue,
-                    handle => open.extend(Some(handle?).filter(|_| can_end)),
+                    handle => {
+                        let handle = handle?;
+                        if can_end {
+                            open.push(handle);
+                        }
+                    }
                 }
                 injected.push(kind);
             }

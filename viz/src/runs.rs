@@ -101,9 +101,9 @@ fn latency_samples(trace: &Trace) -> (Vec<f64>, usize) {
     let mut all_requests = requests(trace);
     // If the run has a single request, attribute every delivery to it. Do not assume this for a truncated trace, which
     // may be missing requests.
-    let only_request = all_requests
-        .next()
-        .filter(|_| all_requests.next().is_none() && trace.unrecorded_events == 0);
+    let first_request = all_requests.next();
+    let is_only = all_requests.next().is_none() && trace.unrecorded_events == 0;
+    let only_request = if is_only { first_request } else { None };
     // Maps each event to its originating request. Causes precede their effects, so one pass suffices.
     let mut roots: BTreeMap<u64, &TraceEvent> = BTreeMap::new();
     let (mut samples, mut unmatched) = (Vec::new(), 0);

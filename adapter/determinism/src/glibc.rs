@@ -134,9 +134,11 @@ unsafe extern "C" fn syscall(
     let is_timed_wait = number == libc::SYS_futex && b as c_int == WAIT_UNTIL && d != 0;
     // SAFETY: The arguments are the caller's. The fourth argument of a timed wait points to its deadline.
     unsafe {
-        match SCOPE.get().filter(|_| is_timed_wait) {
-            Some(scope) => wait_until(original, (a, c), *(d as *const timespec), scope),
-            None => original(number, a, b, c, d, e, f),
+        match SCOPE.get() {
+            Some(scope) if is_timed_wait => {
+                wait_until(original, (a, c), *(d as *const timespec), scope)
+            }
+            _ => original(number, a, b, c, d, e, f),
         }
     }
 }

@@ -148,10 +148,13 @@ impl Object {
         let depth = self.last.as_ref().map_or(0, |it| it.depth.saturating_add(1));
         let has_history = depth <= HISTORY_MAX.min(CLUSTER_HISTORY_MAX / nodes.max(1));
         let mut host = self.lease.host.borrow_mut();
+        if !has_history {
+            self.last = None;
+        }
         let step = Arc::new(Step {
             id: host.new_id(),
             depth,
-            previous: self.last.take().filter(|_| has_history),
+            previous: self.last.take(),
             input,
             effects: reply.effects.pop().expect("the host should return the effects of each input"),
             is_cached: may_be_cached

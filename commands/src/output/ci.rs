@@ -81,9 +81,11 @@ impl CiArgs {
     /// Writes the requested reports.
     pub fn publish(&self, out: Console, cases: &[TestCase]) -> Result<(), Error> {
         _ = self.published.set(());
-        for case in cases.iter().filter(|_| self.annotate) {
-            for annotation in &case.annotations {
-                out.eprintln(workflow_command(case, annotation));
+        if self.annotate {
+            for case in cases.iter() {
+                for annotation in &case.annotations {
+                    out.eprintln(workflow_command(case, annotation));
+                }
             }
         }
         let Some(path) = &self.junit else {

@@ -326,7 +326,9 @@ impl<'a> RunReport<'a> {
             )?;
         }
         let has_metrics = scenario.expect.iter().any(|it| it.kind.metric().is_some());
-        if let Some(client) = run.blocked_client.filter(|_| has_metrics) {
+        if let Some(client) = run.blocked_client
+            && has_metrics
+        {
             writeln!(
                 text,
                 "  {} {} was blocked on one request for {} from {}; ratios and latencies omit the requests that it would have made (coordinated omission), so use `every` or `rate` instead of `clients`",

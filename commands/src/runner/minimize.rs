@@ -61,7 +61,8 @@ pub fn failures_dir(parent: &OutputPath, name: &str) -> OutputPath {
 /// Returns the directory of `file` if that file exists, and the current directory otherwise.
 pub fn scenario_dir(file: &str) -> OutputPath {
     let path = Path::new(file);
-    OutputPath::named(path.parent().filter(|_| path.exists()).unwrap_or(Path::new("")))
+    let parent = if path.exists() { path.parent() } else { None };
+    OutputPath::named(parent.unwrap_or(Path::new("")))
 }
 
 /// Returns the path for a minimized scenario in `dir`. Adds a number to the name if necessary, so that a different

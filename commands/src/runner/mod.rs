@@ -107,7 +107,7 @@ pub fn run_all(
     let (mut documents, mut cases) = (Vec::new(), Vec::new());
     let mut counts = run_report::VerdictCounts::default();
     let names = planned.iter().map(|planned| planned.scenario.name.chars().count());
-    let many = names.max().filter(|_| planned.len() > 1);
+    let many = if planned.len() > 1 { names.max() } else { None };
     let mut progress = Progress::new(planned.len(), args.json || out.is_quiet());
     for planned_run in planned {
         let scenario = &planned_run.scenario;
@@ -176,9 +176,9 @@ pub fn run_all(
                 report.has_trace = is_trace_saved;
                 report.run_name = &display_name;
 out.print(report.render_explanations(out, many));
-                for metric in args.printed_metrics.iter().filter(|_| run.panicked.is_none()) {
+                if run.panicked.is_none() { for metric in args.printed_metrics.iter() {
                     out.print(format_args!("measured   {metric} = {}\n", format_metric(scenario, &run, metric)));
-                }
+                } }
             }
             match &saved {
                 Ok(SavedRun { path, .. }) if !args.json && many.is_none() => {

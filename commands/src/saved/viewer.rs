@@ -62,7 +62,9 @@ pub fn load_run(
     scenario.iter_mut().for_each(|it| measure_plotted(it, plotted, events));
     let refusal = scenario.as_ref().and_then(|it| require_program(it).err()).or(unreadable);
     // Unpacking a bundle has already reported this.
-    if let Some(error) = refusal.as_ref().filter(|_| !is_bundle(Path::new(run))) {
+    if let Some(error) = refusal.as_ref()
+        && !is_bundle(Path::new(run))
+    {
         out.note(format_args!(
             "note: showing the run as recorded, without timers and assertion statuses: {}",
             error.reason()
@@ -82,10 +84,10 @@ pub fn load_run(
         )));
     }
     let center = (!matches!(part, Part::Recorded)).then(|| opens_at.unwrap_or(SimTime::ZERO));
-    let reexecution = scenario
-        .as_ref()
-        .filter(|_| refusal.is_none())
-        .and_then(|scenario| reexecute(scenario, &result, center));
+    let reexecution = match &scenario {
+        Some(scenario) if refusal.is_none() => reexecute(scenario, &result, center),
+        _ => None,
+    };
     let is_reproduced = reexecution.is_some();
     if result["verdict"] == "nondeterministic" {
         out.eprintln(format_args!(
@@ -145,7 +147,10 @@ fn reexecute(scenario: &Scenario, result: &Value, center: Option<SimTime>) -> Op
     let events = result["metrics"]["events"].as_u64()?;
     let is_same = |it: &Playback| result["fingerprint"] == format_fingerprint(it.fingerprint);
     if events > MAX_REEXECUTED_EVENTS {
-        let center = center.filter(|_| scenario.protocol.nodes.is_reproducible())?;
+        if !scenario.protocol.nodes.is_reproducible() {
+            return None;
+        }
+        let center = center?;
         return Some(run::excerpt(scenario, center, EXCERPT_EVENTS)).filter(is_same);
     }
     // Describing an opaque state runs third-party code, which may change the run.

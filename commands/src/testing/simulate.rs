@@ -141,16 +141,16 @@ pub(crate) fn run_script(
             first_inconclusive.get_or_insert((recording.scenario, run));
         }
     }
-    match first_inconclusive.filter(|_| 100 * inconclusive > CheckArgs::MAX_INCONCLUSIVE * runs) {
-        Some((scenario, run)) => {
+    match first_inconclusive {
+        Some((scenario, run)) if 100 * inconclusive > CheckArgs::MAX_INCONCLUSIVE * runs => {
             let headline = format!(
                 "{inconclusive} of {runs} runs were inconclusive, the first with seed {}",
                 scenario.seed
             );
             report(out, loader, source, &scenario, true, &run, &headline)
         }
-        None if runs == 0 => Err(Error::usage("`simulate` needs at least one seed")),
-        None => match goals.into_iter().find(|(_, is_met)| !is_met) {
+        _ if runs == 0 => Err(Error::usage("`simulate` needs at least one seed")),
+        _ => match goals.into_iter().find(|(_, is_met)| !is_met) {
             Some((goal, _)) => {
                 out.print(format_args!("no run had the expected result for `{goal}`\n"));
                 Ok(Exit::Inconclusive)
@@ -221,7 +221,7 @@ fn report(
     let mut sources = loader.sources.clone();
     if let Some(saved) =
         PlannedRun::from_text(&mut sources, &name, text, loader.trust, loader.registry)
-            .filter(|_| shows_run)
+        && shows_run
     {
         run_without_saving(out, &sources, &saved.scenario);
         out.print("\n");

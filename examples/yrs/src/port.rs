@@ -139,7 +139,10 @@ fn eventually_none(
                 return;
             };
             let is_input = matches!(observation, Requested(..) | Crashed(_) | Recovered(_));
-            let earlier = pending.take(&()).filter(|_| !is_input);
+            let mut earlier = pending.take(&());
+            if is_input {
+                earlier = None;
+            }
             pending.add((), earlier.map_or(cx.moment, |it| *it.since), node, message);
         },
         |(), obligation, status| {

@@ -99,13 +99,11 @@ impl Backend<'_> {
                 sources.text(file),
                 if it.span.source == file { it.span.range() } else { 0..0 },
             );
-            let edits =
-                it.help.iter().filter(|_| it.span.source == file).flat_map(|(_, edits)| edits).map(
-                    |(range, insert)| {
-                        let [from, to] = to_utf16(sources.text(file), range.clone());
-                        json!({ "from": from, "to": to, "insert": insert })
-                    },
-                );
+            let help = if it.span.source == file { it.help.as_slice() } else { &[] };
+            let edits = help.iter().flat_map(|(_, edits)| edits).map(|(range, insert)| {
+                let [from, to] = to_utf16(sources.text(file), range.clone());
+                json!({ "from": from, "to": to, "insert": insert })
+            });
             json!({ "from": from, "to": to, "edits": Value::from_iter(edits), "severity": if it.severity == Severity::Error { "error" } else { "warning" }, "message": it.message() })
         };
         json!({

@@ -167,9 +167,12 @@ impl<P: TimeoutPolicy> HeartbeatDetector<P> {
     fn on_heartbeat(&mut self, from: NodeId, heartbeat: Heartbeat, fx: &mut impl Effects<Self>) {
         let now = fx.monotonic();
         let me = fx.me();
-        let Some(peer) = self.peers.get_mut(from.index()).filter(|_| from != me) else {
+        let Some(peer) = self.peers.get_mut(from.index()) else {
             return;
         };
+        if from == me {
+            return;
+        }
         match peer.last_heartbeat {
             Some(last) if heartbeat <= last.heartbeat => return,
             // Sample only within one incarnation. A gap that spans a restart includes downtime.

@@ -182,7 +182,9 @@ impl<M: Payload, Q: AtLeast<Reliable>> FifoLink<M, Q> {
 
     fn on_send(&mut self, to: NodeId, msg: M, fx: &mut impl Effects<Self>) {
         let (me, sender_incarnation, max_queued) = (fx.me(), self.incarnation, self.window);
-        if let Some(victim) = fx.env().adversary.forged_sender.filter(|_| to != me) {
+        if let Some(victim) = fx.env().adversary.forged_sender
+            && to != me
+        {
             let receiver_incarnation = self.outgoing(to, me).receiver_incarnation.unwrap_or(0);
             let stream = StreamId {
                 sender_incarnation: Adversary::FORGED_INCARNATION,

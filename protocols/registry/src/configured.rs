@@ -115,7 +115,7 @@ impl ConfiguredProtocol {
     /// Returns the program that the nodes would need, if they may not start it. A run then has no verdict.
     #[must_use]
     pub fn forbidden_program(&self) -> Option<&ExternalProgram> {
-        self.hosting.program.as_ref().filter(|_| self.permit.is_none())
+        if self.permit.is_none() { self.hosting.program.as_ref() } else { None }
     }
 
     /// Returns the permit to start the protocol's program, if it has one.

@@ -28,7 +28,7 @@ impl LibraryFile {
         let query = query.replace('\\', "/");
         let query = query.strip_suffix(".ron").unwrap_or(&query);
         let path = self.path.strip_suffix(".ron").unwrap_or_default();
-        let prefix = path.strip_suffix(query).filter(|_| !query.is_empty());
+        let prefix = if query.is_empty() { None } else { path.strip_suffix(query) };
         prefix.is_some_and(|prefix| prefix.is_empty() || prefix.ends_with('/'))
     }
 }

@@ -334,7 +334,7 @@ fn long_history<S: RandomService>(
         let is_response_lost = lossy && rng.random_range(0..20) == 0;
         if !is_response_lost || rng.random() {
             let reply = S::apply(&mut state, &calls[index].3, LocalTime::default());
-            replies[index] = Some(reply).filter(|_| !is_response_lost);
+            replies[index] = if is_response_lost { None } else { Some(reply) };
             if with_hints {
                 hint[index] = calls[index].2;
             }

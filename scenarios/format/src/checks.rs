@@ -165,13 +165,17 @@ pub(super) fn check_reachability(f: &mut Fields<'_>, scenario: &Scenario) {
 
 /// Reports faults that make the network lose messages, which contradicts assumed links.
 pub(super) fn check_lossy_faults(f: &Fields<'_>, links: LinkSpec, faults: &[FaultSpec]) {
-    for fault in faults.iter().filter(|_| links.is_assumed()) {
-        if matches!(&fault.kind, FaultKind::Degrade { loss, .. } if !loss.is_never()) {
-            let title = format!("{links} is incompatible with a fault that loses messages");
-            let help =
-                format!("write `links: {}` to simulate the link layer", links.guarantee().name());
-            let diagnostic = Diagnostic::error(Code::S121, fault.span, title);
-            f.report(diagnostic.label("assumed links lose no message").help(help, Vec::new()));
+    if links.is_assumed() {
+        for fault in faults.iter() {
+            if matches!(&fault.kind, FaultKind::Degrade { loss, .. } if !loss.is_never()) {
+                let title = format!("{links} is incompatible with a fault that loses messages");
+                let help = format!(
+                    "write `links: {}` to simulate the link layer",
+                    links.guarantee().name()
+                );
+                let diagnostic = Diagnostic::error(Code::S121, fault.span, title);
+                f.report(diagnostic.label("assumed links lose no message").help(help, Vec::new()));
+            }
         }
     }
 }

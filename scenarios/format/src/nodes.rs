@@ -369,7 +369,9 @@ impl<'r> FieldContext<'_, 'r> {
             Diagnostic::error(Code::S120, raw.span, format!("node {node} does not exist"));
         let label = format!("nodes are numbered 0 to {}", nodes - 1);
         let mut diagnostic = diagnostic.label(label);
-        if let Some((first, _)) = range_bounds(raw).filter(|_| node == u64::from(nodes)) {
+        if let Some((first, _)) = range_bounds(raw)
+            && node == u64::from(nodes)
+        {
             let suggestion = format!("{first}..={}", nodes - 1);
             let help = "ranges include their upper bound";
             diagnostic = diagnostic.help(help, vec![(raw.span.range(), suggestion)]);
@@ -556,32 +558,31 @@ pub(super) fn resolve_name(
     let nodes = cx.cluster_size.borrow().as_ref().map_or(0, |it| it.nodes);
     let error = |title: String| Diagnostic::error(Code::S102, span, title);
     let (set, shown) = (text.split('.').next()?, sanitize_input(text));
-    let diagnostic =
-        match (names.lookup(text, nodes), names.lookup(set, nodes).filter(|_| set != text)) {
-            (Some(members), _) if !members.is_empty() => return Some(Ok(members)),
-            (Some(_), _) => error(format!("region `{shown}` has no nodes")).label("empty region"),
-            (None, Some(members)) => {
-                let size = NodeSet::from_members(&members).size(nodes);
-                error(format!("no node is named `{shown}`"))
-                    .label(format!("`{set}` has size {size}, and indices start at 0"))
+    let parent = if set == text { None } else { names.lookup(set, nodes) };
+    let diagnostic = match (names.lookup(text, nodes), parent) {
+        (Some(members), _) if !members.is_empty() => return Some(Ok(members)),
+        (Some(_), _) => error(format!("region `{shown}` has no nodes")).label("empty region"),
+        (None, Some(members)) => {
+            let size = NodeSet::from_members(&members).size(nodes);
+            error(format!("no node is named `{shown}`"))
+                .label(format!("`{set}` has size {size}, and indices start at 0"))
+        }
+        (None, None) => {
+            // An expression such as `n-1` has the syntax of a name.
+            let operand = set.split('-').next()?;
+            if !is_valid_name(set) || operand == "n" || params.get(operand).is_some() {
+                return None;
             }
-            (None, None) => {
-                // An expression such as `n-1` has the syntax of a name.
-                let operand = set.split('-').next()?;
-                if !is_valid_name(set) || operand == "n" || params.get(operand).is_some() {
-                    return None;
-                }
-                let member = &text[set.len()..];
-                let mut diagnostic =
-                    error(format!("no node is named `{shown}`")).label("unknown name");
-                if let Some(name) = closest_match(set, names.all().chain(params.names())) {
-                    let edits = vec![(span.range(), format!("{name}{member}"))];
-                    diagnostic = diagnostic
-                        .help(format!("did you mean `{name}{}`?", sanitize_input(member)), edits);
-                }
-                diagnostic.note(format!("names: {}", join_names(names.all())))
+            let member = &text[set.len()..];
+            let mut diagnostic = error(format!("no node is named `{shown}`")).label("unknown name");
+            if let Some(name) = closest_match(set, names.all().chain(params.names())) {
+                let edits = vec![(span.range(), format!("{name}{member}"))];
+                diagnostic = diagnostic
+                    .help(format!("did you mean `{name}{}`?", sanitize_input(member)), edits);
             }
-        };
+            diagnostic.note(format!("names: {}", join_names(names.all())))
+        }
+    };
     Some(Err(Box::new(diagnostic)))
 }
 

@@ -80,7 +80,7 @@ pub fn read_tree(
     }
     let cx = Context::new(&sources, file, false);
     let scenario = read_scenario(&cx, raw, &[], &Overrides::default(), registry, None);
-    scenario.filter(|_| has_no_errors(&cx.diagnostics.borrow()))
+    if has_no_errors(&cx.diagnostics.borrow()) { scenario } else { None }
 }
 
 fn has_no_errors(diagnostics: &[Diagnostic]) -> bool {
@@ -214,7 +214,7 @@ fn read_once(
         diagnostics.map(|diagnostic| suggest_set_flag(sources, overrides, diagnostic)),
     );
     ReadResult {
-        scenario: scenario.filter(|_| has_no_errors(&diagnostics)),
+        scenario: if has_no_errors(&diagnostics) { scenario } else { None },
         variants,
         diagnostics,
         unloaded_files: cx.unloaded_files.into_inner(),

@@ -59,7 +59,9 @@ impl Scenario {
 
     /// Lets this scenario start its program if `other` may start the same one, with the same settings.
     pub fn inherit_permit(&mut self, other: &Scenario) {
-        if let Some(permit) = other.protocol.permit().filter(|_| self.has_protocol_of(other)) {
+        if let Some(permit) = other.protocol.permit()
+            && self.has_protocol_of(other)
+        {
             self.protocol.grant(permit);
         }
     }

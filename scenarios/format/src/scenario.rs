@@ -152,7 +152,8 @@ impl Scenario {
 
     /// Returns a warning that sweeps ignore `Chaos(..)`, if the scenario uses it.
     pub fn unused_chaos_warning(&self) -> Option<Diagnostic> {
-        let chaos = self.faults.last().filter(|_| self.chaos().is_some())?;
+        self.chaos()?;
+        let chaos = self.faults.last()?;
         let diagnostic = Diagnostic::warning(Code::W201, chaos.span, "sweeps ignore `Chaos`");
         Some(diagnostic.label("only `stormglass check` injects random faults"))
     }

@@ -374,9 +374,8 @@ pub(super) fn parse_end(
                 .for_each(|until| check_ends_after_start(f, "until", until, trigger)),
         }
     }
-    let end = duration
-        .map(FaultDuration::For)
-        .or(until.filter(|_| every.is_none()).map(FaultDuration::Until));
+    let single_end = if every.is_none() { until } else { None };
+    let end = duration.map(FaultDuration::For).or(single_end.map(FaultDuration::Until));
     (end.unwrap_or(FaultDuration::Forever), repetition)
 }
 

@@ -163,15 +163,17 @@ pub(super) fn parse_workload(
                 operation_name = parse_operation(f, protocol);
                 let is_valid = operation_name.is_some();
                 operations += usize::from(is_valid);
-                if let Some(size) = size.filter(|_| is_valid) {
+                if let Some(size) = size
+                    && is_valid
+                {
                     pad_payload(f, protocol.spec.last_payload(), size);
                 }
                 scope = protocol.entry.payload_scope;
-                payload = protocol
-                    .spec
-                    .last_payload()
-                    .filter(|_| is_valid && scope != PayloadScope::Entry)
-                    .cloned();
+                payload = if is_valid && scope != PayloadScope::Entry {
+                    protocol.spec.last_payload().cloned()
+                } else {
+                    None
+                };
                 if is_valid && schedule.is_closed_loop() && !protocol.spec.has_response() {
                     let error = Diagnostic::error(
                         Code::S106,
@@ -237,7 +239,7 @@ fn pad_payload(f: &mut Fields<'_>, payload: Option<&mut Text>, size: u64) {
 /// Warns if a workload entry targets only nodes that do not accept requests.
 fn warn_if_no_node_accepts(f: &mut Fields<'_>, protocol: &ConfiguredProtocol, node: &NodeSet) {
     let nodes = f.cx.cluster_size.borrow().as_ref().map_or(1, |total| total.nodes);
-    let static_ranges = node.static_ranges(nodes).filter(|_| !f.is_describing());
+    let static_ranges = if f.is_describing() { None } else { node.static_ranges(nodes) };
     let accepts = |(first, last): (u32, u32)| {
         (first..=last).any(|node| protocol.roles.accepts_requests(NodeId(node)))
     };

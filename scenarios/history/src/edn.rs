@@ -62,7 +62,10 @@ fn nemesis_event_len(text: &str) -> Option<usize> {
     let mut processes = line.split(":process").skip(1);
     let is_nemesis =
         processes.next()?.trim_start().starts_with(":nemesis") && processes.next().is_none();
-    Some(line.rfind('}').filter(|_| is_nemesis)? + 1)
+    if !is_nemesis {
+        return None;
+    }
+    Some(line.rfind('}')? + 1)
 }
 
 /// Parses a single EDN value.
@@ -128,7 +131,9 @@ impl Reader<'_> {
         let mut event = None;
         let process = kind.and_then(|kind| line[..kind].split_whitespace().next_back());
         let process = process.map(|name| name.trim_start_matches(':'));
-        if let Some(kind) = kind.filter(|_| process != Some("nemesis")) {
+        if let Some(kind) = kind
+            && process != Some("nemesis")
+        {
             self.advance_to(end - line.len() + kind);
             event = Some(json!({
                 "process": process, "type": self.parse_value(0)?, "f": self.parse_value(0)?, "value": self.parse_value(0)?

@@ -175,7 +175,9 @@ fn add_downtimes(observed: &mut Vec<RecordedObservation>) {
             EncodedObservation::Crashed(node) => {
                 let has_left = index > 0
                     && observed[index - 1].observation == EncodedObservation::Absent(node);
-                if let Some(until) = recoveries.remove(&node).filter(|_| !has_left) {
+                if let Some(until) = recoveries.remove(&node)
+                    && !has_left
+                {
                     let observation = EncodedObservation::Disrupted(until);
                     observed.insert(index, RecordedObservation { moment, observation });
                 }

@@ -151,9 +151,12 @@ impl<'a> Capture<'a> {
     /// Executes the scenario with this probe, and returns the trace if one is recorded.
     pub(super) fn run(&mut self, recording: Option<RecordingOptions>) -> Option<Trace> {
         let scenario = self.scenario;
-        let properties = property_assertions(scenario).filter(|_| self.has_states);
+        let mut properties = Vec::new();
+        if self.has_states {
+            properties.extend(property_assertions(scenario));
+        }
         let checks = CheckSelection::only(
-            properties.map(|(index, ..)| scenario.expect[index].kind.subject()),
+            properties.into_iter().map(|(index, ..)| scenario.expect[index].kind.subject()),
         );
         let trace = recording.map(|it| (it, None));
         let probes = Probes {
@@ -207,16 +210,18 @@ impl<'a> Capture<'a> {
         if self.state_bytes > STATE_BYTES_MAX {
             self.playback.states_end.get_or_insert(event);
         }
-        for node in nodes.into_iter().filter(|_| self.playback.states_end.is_none()) {
-            let text = match Policy::of(self.scenario).caches_states {
-                true => engine.format_state_cached(node),
-                false => engine.format_state(node),
-            };
-            let previous = self.states.entry(node).or_default();
-            self.state_bytes += text.len();
-            if *previous != text {
-                self.playback.states.push(StateDiff::new(event, node, previous, &text));
-                *previous = text;
+        if self.playback.states_end.is_none() {
+            for node in nodes {
+                let text = match Policy::of(self.scenario).caches_states {
+                    true => engine.format_state_cached(node),
+                    false => engine.format_state(node),
+                };
+                let previous = self.states.entry(node).or_default();
+                self.state_bytes += text.len();
+                if *previous != text {
+                    self.playback.states.push(StateDiff::new(event, node, previous, &text));
+                    *previous = text;
+                }
             }
         }
         for ((index, ..), verdict) in property_assertions(self.scenario).zip(engine.verdicts()) {

@@ -122,7 +122,7 @@ impl Chaos {
         let declared_max_faulty =
             tolerance.map_or(nodes.saturating_sub(1), |tolerance| tolerance.max_faulty);
         let max_faulty = faulty.map_or(declared_max_faulty, |faulty| faulty.min(nodes));
-        let tolerance = tolerance.filter(|_| faulty.is_none());
+        let tolerance = if faulty.is_none() { tolerance } else { None };
         let is_single_node = nodes < 2;
         // An explicit `faulty` enables faults outside the protocol's fault model.
         let overrides_tolerance = faulty.is_some();
@@ -338,10 +338,10 @@ impl Chaos {
         });
         let excess = BTreeSet::from_iter(excess.chain(late));
         excess.iter().rev().for_each(|it| drop(scenario.faults.remove(*it)));
-        for (index, fault) in
-            scenario.faults.iter_mut().enumerate().skip(first).filter(|_| !excess.is_empty())
-        {
-            (fault.index, fault.text) = (index, String::new());
+        if !excess.is_empty() {
+            for (index, fault) in scenario.faults.iter_mut().enumerate().skip(first) {
+                (fault.index, fault.text) = (index, String::new());
+            }
         }
         !excess.is_empty()
     }
@@ -381,9 +381,12 @@ impl Chaos {
             FaultDuration::For(duration) => Some(duration),
             _ => None,
         });
-        let overhang = durations.max().filter(|_| {
-            base.expect.iter().any(|it| matches!(it.kind, AssertionKind::Eventually { .. }))
-        });
+        let overhang =
+            if base.expect.iter().any(|it| matches!(it.kind, AssertionKind::Eventually { .. })) {
+                durations.max()
+            } else {
+                None
+            };
         scenario.stop.at = self
             .extended_stop
             .map_or(base.stop.at, |it| it.saturating_add(overhang.unwrap_or_default()));

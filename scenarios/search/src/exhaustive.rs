@@ -124,8 +124,9 @@ pub fn explore(
             tree.set(name, RonValue::Default(Box::new(RonValue::List(Vec::new()))));
         }
         // Protocols filter duplicates only if the network can produce them.
-        if let Some(network) =
-            tree.field_mut("network").filter(|_| bounds.duplicates > 0 && !may_duplicate(scenario))
+        if let Some(network) = tree.field_mut("network")
+            && bounds.duplicates > 0
+            && !may_duplicate(scenario)
         {
             network.set("duplicate", RonValue::Leaf("0.01".to_owned()));
         }
@@ -265,23 +266,25 @@ fn check_support(
             "run it with `network.duplicate`",
         ));
     }
-    for fault in scenario.faults.iter().filter(|_| from == 0) {
-        let is_covered = match &fault.kind {
-            FaultKind::Crash { disk, .. } => *disk == DiskAfterCrash::Durable,
-            // Every order of steps is explored, which includes all delays.
-            kind => kind.traits().delays_receipt || kind.traits().is_partition,
-        };
-        if !is_covered {
-            let reason = match &fault.kind {
-                FaultKind::Crash { .. } => "the loss of a disk is not explored".to_owned(),
-                FaultKind::Chaos { .. } => {
-                    "`Chaos` is for `check`; set the bounds with `--crashes` and `--losses`"
-                        .to_owned()
-                }
-                kind => format!("`{}` faults are not explored", kind.name()),
+    if from == 0 {
+        for fault in scenario.faults.iter() {
+            let is_covered = match &fault.kind {
+                FaultKind::Crash { disk, .. } => *disk == DiskAfterCrash::Durable,
+                // Every order of steps is explored, which includes all delays.
+                kind => kind.traits().delays_receipt || kind.traits().is_partition,
             };
-            let help = format!("remove the fault with `--without 'faults[{}]'`", fault.index);
-            return Err(unsupported(fault.span, &reason, &help));
+            if !is_covered {
+                let reason = match &fault.kind {
+                    FaultKind::Crash { .. } => "the loss of a disk is not explored".to_owned(),
+                    FaultKind::Chaos { .. } => {
+                        "`Chaos` is for `check`; set the bounds with `--crashes` and `--losses`"
+                            .to_owned()
+                    }
+                    kind => format!("`{}` faults are not explored", kind.name()),
+                };
+                let help = format!("remove the fault with `--without 'faults[{}]'`", fault.index);
+                return Err(unsupported(fault.span, &reason, &help));
+            }
         }
     }
     Ok(())

@@ -71,7 +71,9 @@ impl Shrinker<'_> {
         let (schedule, ..) = self.record_schedule(&mut scenario)?;
         let mut messages = schedule.without_steps(&BTreeSet::new(), 1).messages;
         for message in &mut messages {
-            message.at = message.at.filter(|_| with_times);
+            if !with_times {
+                message.at = None;
+            }
         }
         let messages = RonValue::texts(&messages);
         let mut tree = scenario.tree();

@@ -82,7 +82,8 @@ impl Failure {
 
     fn from_result(result: &AssertionResult) -> Failure {
         let violation = result.violation.as_ref();
-        match violation.filter(|_| result.class != AssertionClass::Metric) {
+        let violation = if result.class != AssertionClass::Metric { violation } else { None };
+        match violation {
             None => Failure::new(&result.text, FailureKind::Metric),
             Some(it) if result.violating_event().is_some() => {
                 Failure::new(&result.subject, FailureKind::Safety(it.kind.0.to_owned()))

@@ -273,10 +273,8 @@ fn without_repetition(name: &str, fields: &[(&'static str, RonValue)]) -> Option
         let others = fields.iter().filter(|(key, _)| !matches!(*key, "every" | "count" | "until"));
         return Some(RonValue::Struct(name.to_owned(), others.cloned().collect()));
     }
-    find_field("every")
-        .or(find_field("rate"))
-        .or(find_field("clients"))
-        .filter(|_| find_field("do").is_some())?;
+    find_field("do")?;
+    find_field("every").or(find_field("rate")).or(find_field("clients"))?;
     let at = find_field("at").map_or_else(|| RonValue::text("0s"), |(_, at)| at.clone());
     let repeated = ["every", "rate", "clients", "think", "at", "until", "for", "count"];
     let others = fields.iter().filter(|(key, _)| !repeated.contains(key));

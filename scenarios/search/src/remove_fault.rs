@@ -144,7 +144,10 @@ impl Shrinker<'_> {
 
     /// Returns the trace of a scenario, and its violating event if it has one.
     fn record_messages(&mut self, tree: &RonValue) -> Option<(Trace, Option<u64>)> {
-        let mut scenario = self.loader.read(tree).filter(|_| !self.should_stop())?;
+        let mut scenario = self.loader.read(tree)?;
+        if self.should_stop() {
+            return None;
+        }
         scenario.trace = TraceLevel::Messages;
         let run = self.run(&scenario, true)?;
         let end = self.violation_moment(&run).map(|it| it.event);

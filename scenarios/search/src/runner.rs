@@ -112,7 +112,10 @@ impl Search<'_> {
                     let previous = number(&combination);
                     combination =
                         combination.take().filter(is_current).or_else(|| self.combination(seed));
-                    let reused = last.take().filter(|_| previous == number(&combination));
+                    if previous != number(&combination) {
+                        last = None;
+                    }
+                    let reused = last.take();
                     let search = self.with_combination(combination.as_ref());
                     let mut replications = search.replication(reused, seed)?;
                     let run = search.run_within_fault_model(&mut replications, options);
@@ -296,8 +299,10 @@ impl Search<'_> {
             tree.set("nodes", RonValue::Leaf(nodes.to_string()));
             self.loader.read(&tree).is_some_and(|it| max_faulty(&it) >= 2)
         };
-        let nodes = Some(self.scenario.nodes)
-            .filter(|_| max_faulty(self.scenario) < 2 && self.scenario.roles().is_empty())?;
+        if max_faulty(self.scenario) >= 2 || !self.scenario.roles().is_empty() {
+            return None;
+        }
+        let nodes = self.scenario.nodes;
         (nodes + 1..=nodes + ADDED_MAX).find(tolerates_two)
     }
 

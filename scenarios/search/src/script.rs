@@ -113,7 +113,7 @@ pub fn record(
         };
         let panic = LiveRun::catch_failure(|| script(&mut session));
         // After a panic of the protocol, the script has only been interrupted.
-        let failure = panic.filter(|_| !session.run.has_panicked());
+        let failure = if session.run.has_panicked() { None } else { panic };
         session.finish(failure.map(|it| (it.message, it.location)))
     })
 }
@@ -318,7 +318,9 @@ impl Session {
         let mut recorded = |stop| {
             self.scenario.stop.at = stop;
             let mut tree = self.scenario.tree();
-            if let Some(stop) = tree.field_mut("stop").filter(|_| stop != limit) {
+            if stop != limit
+                && let Some(stop) = tree.field_mut("stop")
+            {
                 stop.set("when", RonValue::Leaf("Never".to_owned()));
             }
             let own = tree.field("workload").into_iter().flat_map(RonValue::children).cloned();

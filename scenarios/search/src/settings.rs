@@ -126,10 +126,12 @@ fn parent<'t>(tree: &'t mut RonValue, setting: &FreeSetting) -> Option<&'t mut R
 pub(super) fn copy_sampled(saved: &Scenario, current: &Scenario, tree: &mut RonValue) {
     let mut sampled = saved.tree();
     let is_same = saved.protocol.entry.info.name == current.protocol.entry.info.name;
-    for setting in current.free_settings.iter().filter(|_| is_same) {
-        let value = parent(&mut sampled, setting).and_then(|it| it.field(setting.name));
-        if let Some(value) = value.filter(|it| !it.is_default()) {
-            set_value(tree, setting, &value.without_defaults().to_line());
+    if is_same {
+        for setting in current.free_settings.iter() {
+            let value = parent(&mut sampled, setting).and_then(|it| it.field(setting.name));
+            if let Some(value) = value.filter(|it| !it.is_default()) {
+                set_value(tree, setting, &value.without_defaults().to_line());
+            }
         }
     }
 }

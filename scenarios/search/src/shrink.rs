@@ -342,7 +342,10 @@ impl Shrinker<'_> {
     /// Returns the scenario without one or two of its nodes, if the failure persists.
     pub(super) fn with_fewer_nodes(&mut self, tree: &RonValue) -> Option<RonValue> {
         // A metric depends on the number of nodes.
-        let scenario = self.loader.read(tree).filter(|_| !self.failure.is_metric())?;
+        if self.failure.is_metric() {
+            return None;
+        }
+        let scenario = self.loader.read(tree)?;
         // Try only the nodes with the highest IDs. If none of them can be removed, the others rarely can.
         let all = (0..scenario.nodes).rev().take(NODES_MAX);
         let mut smaller = all.filter_map(|node| Some((node, without_node(&scenario, node)?)));
@@ -570,10 +573,15 @@ impl Shrinker<'_> {
         let tree = scenario.with_edited_faults(|number, fault| {
             // A partition affects the links to other nodes, so the trace does not identify its targets.
             let is_partition = fault.kind.traits().is_partition;
-            let mut affected = targets.remove(&number).filter(|_| !is_partition);
+            let mut affected = targets.remove(&number);
+            if is_partition {
+                affected = None;
+            }
             fault.kind.retain_nodes(&mut |_, nodes| {
                 // Only the first node set contains the targets.
-                if let Some(affected) = affected.take().filter(|_| *nodes == NodeSet::All) {
+                if let Some(affected) = affected.take()
+                    && *nodes == NodeSet::All
+                {
                     (*nodes, changed) = (NodeSet::List(affected.into_iter().collect()), true);
                 }
                 true

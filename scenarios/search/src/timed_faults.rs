@@ -117,7 +117,10 @@ impl TimedFaults {
             let start = self.window.start + index * slot / MILLISECOND * MILLISECOND + offset;
             // The node that last logged a line such as "became leader" is a better target than a random one.
             let roles = Vec::from_iter(self.marks.iter().filter(|it| Some(it.0) != self.sync_mark));
-            let mark = roles.get(rng.index(&roles)).filter(|_| rng.one_in(2)).map(|it| it.0);
+            let mark = match roles.get(rng.index(&roles)) {
+                Some(role) if rng.one_in(2) => Some(role.0),
+                _ => None,
+            };
             Some(
                 self.fault(family, mark, duration, rng)?
                     .starting(TriggerSpec::At(SimDuration::from_nanos(start))),
@@ -136,9 +139,11 @@ impl TimedFaults {
         let duration = round_duration(
             (longest >> rng.below(if family == FaultFamily::Restarts { 7 } else { 2 })).max(1),
         );
-        let Some(&(name, total)) =
-            self.marks.get(rng.index(&self.marks)).filter(|_| !rng.one_in(4))
-        else {
+        let mut mark = self.marks.get(rng.index(&self.marks));
+        if mark.is_some() && rng.one_in(4) {
+            mark = None;
+        }
+        let Some(&(name, total)) = mark else {
             let bound = self.window.start >> rng.below(4);
             let start = rng.below(bound.max(1)) / MILLISECOND * MILLISECOND;
             return Some(

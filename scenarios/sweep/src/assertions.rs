@@ -231,7 +231,9 @@ impl Evaluator<'_> {
                 worst = Some((holds, excess, observed, point));
             }
         }
-        if let Some(point) = undecided.filter(|_| violated == 0) {
+        if let Some(point) = undecided
+            && violated == 0
+        {
             return self.undecided(point);
         }
         let detail = worst.map_or(String::new(), |(_, _, observed, point)| {

@@ -213,9 +213,9 @@ fn expand_grid(
     let mut zipped: Option<usize> = None;
     for axis in &sweep.axes {
         let is_zipped = sweep.zip.contains(&axis.name);
-        match zipped.filter(|_| is_zipped) {
-            Some(index) => dimensions[index].push(axis),
-            None => {
+        match zipped {
+            Some(index) if is_zipped => dimensions[index].push(axis),
+            _ => {
                 if is_zipped {
                     zipped = Some(dimensions.len());
                 }

@@ -45,13 +45,15 @@ pub(super) fn predictions(
     let sweep = &scenario.sweep;
     let is_inherited = variant.is_some() && sweep.theory == base.theory;
     let mut all = Vec::new();
-    for prediction in sweep.theory.iter().filter(|_| !is_inherited) {
-        let formula = match &prediction.values {
-            PredictedValues::Formula(text) => text.as_str(),
-            PredictedValues::Table(..) => "",
-        };
-        let value = predicted_value(prediction, scenario);
-        all.push((theory(&prediction.metric, formula, &sweep.source), value));
+    if !is_inherited {
+        for prediction in sweep.theory.iter() {
+            let formula = match &prediction.values {
+                PredictedValues::Formula(text) => text.as_str(),
+                PredictedValues::Table(..) => "",
+            };
+            let value = predicted_value(prediction, scenario);
+            all.push((theory(&prediction.metric, formula, &sweep.source), value));
+        }
     }
     let Some((formula, value)) = cost else {
         return all;

@@ -190,7 +190,7 @@ fn read_parameter(
         quote!(#parameter_type::KIND)
     };
     let computed_default = options.get("default").and_then(|it| group(it, Delimiter::Brace));
-    let default = options.get("default").filter(|_| computed_default.is_none());
+    let default = if computed_default.is_none() { options.get("default") } else { None };
     let default = optional(default.map(|it| ron(it.clone())));
     let computed_default = optional(computed_default.map(|it| quote!(&(#it))));
     let (only, values) = (options.ron_list("options")?, options.ron_list("vary")?);

@@ -95,9 +95,12 @@ impl Model {
             }
             Some((from, Message::Accepted)) if !is_quorum(state.acceptances) => {
                 state.acceptances |= 1 << from;
-                let Some(value) = state.proposal.filter(|_| is_quorum(state.acceptances)) else {
+                let Some(value) = state.proposal else {
                     return;
                 };
+                if !is_quorum(state.acceptances) {
+                    return;
+                }
                 (0..self.nodes, Message::Decided(value))
             }
             Some((_, Message::Decided(value))) => return state.decided = Some(value),

@@ -225,7 +225,9 @@ fn a_duplicated_or_dropped_output_is_detected() {
                         }
                         reason => is_detected || reason.is_some(),
                     };
-                    used.extend(listed.filter(|_| !is_detected));
+                    if !is_detected {
+                        used.extend(listed);
+                    }
                     detected.extend(is_detected.then(|| (port, kind.clone(), mutation)));
                     if !is_as_listed {
                         failures

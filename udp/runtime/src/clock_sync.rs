@@ -151,7 +151,9 @@ impl ClockSync {
             let alignment = Alignment { run: self.nonce, error: SimDuration::ZERO };
             self.adopt(now + LEAD_TIME, alignment, now);
         }
-        if let Some((epoch, alignment)) = self.estimate.filter(|_| now >= self.final_at) {
+        if let Some((epoch, alignment)) = self.estimate
+            && now >= self.final_at
+        {
             return Some((Clock::from_monotonic_epoch(epoch), alignment));
         }
         if now >= self.next_probe_at {

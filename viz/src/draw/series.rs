@@ -260,7 +260,8 @@ impl<P: Painter> SeriesRenderer<'_, P> {
         let points = &series.points;
         let positions: Vec<Option<DataPoint>> =
             points.iter().map(|point| self.position(index, point)).collect();
-        let marked = positions.iter().flatten().filter(|_| legend::has_markers(series.shape));
+        let marked = if legend::has_markers(series.shape) { &positions[..] } else { &[] };
+        let marked = marked.iter().flatten();
         let markers: Vec<(DataPoint, usize)> =
             marked.map(|it| (*it, self.covering_series(index, *it, later).min(4))).collect();
         let covered_segments = markers.windows(2).map(|ends| ends[0].1.min(ends[1].1));

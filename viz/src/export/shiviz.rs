@@ -18,9 +18,12 @@ pub const PATTERN: &str = r"(?<host>n\d+) (?<clock>{.*})\n(?<event>.*)";
 pub fn render(trace: &Trace, filter: impl Fn(&TraceEvent) -> bool) -> String {
     let mut output = format!("{PATTERN}\n\n");
     for (event, vector) in clocks::timestamps::<VectorTimestamp>(trace, &filter) {
-        let Some(vector) = vector.filter(|_| filter(event)) else {
+        let Some(vector) = vector else {
             continue;
         };
+        if !filter(event) {
+            continue;
+        }
         let counts = vector.entries().map(|(node, count)| format!("\"{node}\":{count}"));
         let counts: Vec<String> = counts.collect();
         let line = text::line(trace, event).to_string();

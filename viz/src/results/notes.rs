@@ -39,18 +39,22 @@ pub(super) fn conditions(series: &Named<Vec<Case<'_>>>, metric: &str) -> Vec<Str
         |case: &Case<'_>| case.numbers(BACKGROUND_SENDS).iter().any(|sends| *sends > 0.0);
     let is_per_request = metric == "messages_per_request";
     let timed_out = describe_each(series, |cases| {
-        count(cases, "stop_reason", &|cell| cell.parse() == Ok(StopReason::Time))
-            .filter(|_| counts_messages && !(is_per_request && cases.iter().any(has_background)))
+        if counts_messages && !(is_per_request && cases.iter().any(has_background)) {
+            count(cases, "stop_reason", &|cell| cell.parse() == Ok(StopReason::Time))
+        } else {
+            None
+        }
     });
     notes.extend(timed_out.map(|text| {
         format!("Runs that reached the time limit (their counts depend on that limit): {text}.")
     }));
     let inclusion = if ["messages", "bytes"].contains(&metric) { "Includes" } else { "Excludes" };
-    notes.extend(
-        link_overhead(&cases, is_per_request)
-            .filter(|_| counts_messages)
-            .map(|text| format!("{inclusion} link overhead ({text}).")),
-    );
+    if counts_messages {
+        notes.extend(
+            link_overhead(&cases, is_per_request)
+                .map(|text| format!("{inclusion} link overhead ({text}).")),
+        );
+    }
     match metric {
         "messages_per_request" => notes.extend(
             describe_each(series, |cases| {
@@ -86,8 +90,10 @@ fn link_overhead(cases: &[&Case<'_>], is_per_request: bool) -> Option<String> {
         entry(&mut links, case.cell("links").to_owned());
     }
     let links: Vec<String> = links.into_iter().map(|(name, ())| name).collect();
-    let percent = range(cases.iter().filter_map(percent), "%")
-        .filter(|_| cases.iter().filter_map(percent).any(|it| it != 0.0))?;
+    if !cases.iter().filter_map(percent).any(|it| it != 0.0) {
+        return None;
+    }
+    let percent = range(cases.iter().filter_map(percent), "%")?;
     Some(format!("{percent} on {} links", links.join(" or ")))
 }
 

@@ -49,7 +49,7 @@ impl Generator {
             match &mut operation {
                 Operation::Txn(steps) => steps
                     .iter_mut()
-                    .for_each(|it| it.write = it.write.filter(|_| is_allowed(it.key))),
+                    .for_each(|it| it.write = if is_allowed(it.key) { it.write } else { None }),
                 Operation::Send(key, _) if !is_allowed(*key) => {
                     operation = Operation::Poll(first_key, self.keys)
                 }

@@ -250,7 +250,7 @@ fn canonical_id(id: &Value, body: &str) -> String {
         }
     }
     let fields: BTreeMap<String, &RawValue> = serde_json::from_str(body).unwrap_or_default();
-    let original = fields.get("id").filter(|_| has_float(id));
+    let original = if has_float(id) { fields.get("id") } else { None };
     original.map_or_else(|| id.to_string(), ToString::to_string)
 }
 

@@ -43,7 +43,7 @@ impl Supervisor {
         let (number, arguments) = thread.call();
         let [target, signal, ..] = arguments.map(|it| it as c_int);
         thread.is_signaled = true;
-        let receiver = self.find_process(thread, target).filter(|_| target > 0);
+        let receiver = if target > 0 { self.find_process(thread, target) } else { None };
         self.note_signal(receiver.as_ref().map(|it| it.id));
         if number == SYS_kill && target <= 0 {
             let group =

@@ -121,7 +121,9 @@ pub fn search(
             })
         });
         // Later scenarios do not pay for the grace period of this one.
-        if let Some(budget) = budget.filter(|_| !result.failures.is_empty()) {
+        if let Some(budget) = budget
+            && !result.failures.is_empty()
+        {
             deadline = deadline.map(|deadline| deadline + budget.overrun());
         }
         scenarios.push(result);
@@ -307,9 +309,11 @@ impl ScenarioCheck<'_> {
         };
         let (mut stats, mut profiler) = (SearchReport::new(search), Profiler::default());
         self.run_seeds(search, seeds, &mut stats, &mut profiler);
-        let rest = seeds
-            .skip(stats.runs + stats.skipped_runs)
-            .filter(|_| stats.failed_runs > 0 && !self.args.first);
+        let rest = if stats.failed_runs > 0 && !self.args.first {
+            seeds.skip(stats.runs + stats.skipped_runs)
+        } else {
+            None
+        };
         if let Some(rest) = rest {
             // Later runs with the same failure are not reclassified yet, because they may have another bug.
             self.minimize_failures(findings, &mut stats.clone());

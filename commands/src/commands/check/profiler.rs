@@ -39,6 +39,6 @@ impl Profiler {
 
     /// Returns the property whose checker took most of the time of a long search, and its percentage.
     pub(super) fn dominant_checker<'s>(&self, scenario: &'s Scenario) -> Option<(&'s str, u64)> {
-        self.profile.dominant_checker(scenario).filter(|_| self.elapsed >= DURATION_MIN)
+        if self.elapsed >= DURATION_MIN { self.profile.dominant_checker(scenario) } else { None }
     }
 }

@@ -53,7 +53,7 @@ impl ScenarioCheck<'_> {
             .as_ref()
             .or(stats.first_suspect.as_ref())
             .or(stats.first_inconclusive.as_ref())
-            .filter(|_| stats.failed_runs == 0)
+            && stats.failed_runs == 0
         {
             let reproduce_line = self.reproduce_line(*run);
             let _ = writeln!(text, "  inconclusive in run {run}: {reason}");
@@ -136,7 +136,9 @@ impl ScenarioCheck<'_> {
                 few_runs(&result.search)
             ));
             result.next = self.next_step(search, &result.search);
-            if let Some(next) = result.next.as_ref().filter(|_| !out.is_captured()) {
+            if let Some(next) = result.next.as_ref()
+                && !out.is_captured()
+            {
                 out.print(next);
             }
         }

@@ -178,9 +178,10 @@ fn candidate_events<'t>(
         .flat_map(|event| causes::causal_chain(trace, event))
         .collect();
     // A step of the explanation also shows the node's outputs, and the messages that faults dropped.
-    let cited = BTreeSet::from_iter(
-        history.iter().map(|it| it.id).filter(|_| violations.iter().any(|it| it.event == event)),
-    );
+    let mut cited = BTreeSet::new();
+    if violations.iter().any(|it| it.event == event) {
+        cited.extend(history.iter().map(|it| it.id));
+    }
     for effect in &trace.events {
         let is_fault = effect.kind.fields().msg.and(effect.kind.fields().fault).is_some();
         match trace.get(effect.cause) {

@@ -179,7 +179,7 @@ fn merge_scenario(parts: &[&ScenarioResult], missing: Option<&str>) -> ScenarioR
         }
     }
     merged.verdict = merged.verdict.worst(merged.known_failures_exit());
-    merged.next = parts[0].next.clone().filter(|_| merged.verdict == Exit::Success);
+    merged.next = if merged.verdict == Exit::Success { parts[0].next.clone() } else { None };
     merged
 }
 

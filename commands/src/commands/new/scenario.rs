@@ -60,7 +60,10 @@ pub fn copy_builtin(
 ) -> Result<Exit, Error> {
     let files = || registry.library().iter();
     let scenario = files().find_map(|file| {
-        Some((file, file.scenario_name()?)).filter(|_| file.matches_name(source_name))
+        if !file.matches_name(source_name) {
+            return None;
+        }
+        Some((file, file.scenario_name()?))
     });
     let Some((file, original_name)) = scenario else {
         let suggestion = closest_match(source_name, files().filter_map(LibraryFile::scenario_name))
@@ -291,7 +294,10 @@ impl ScenarioSkeleton<'_> {
         let mut sources = Sources::new();
         let file = sources.add(self.name, self.render().replace(NO_CRASH, faults));
         let read_result = read(&sources, file, &Overrides::default(), registry.entries());
-        let mut scenario = read_result.scenario.filter(|_| read_result.diagnostics.is_empty())?;
+        if !read_result.diagnostics.is_empty() {
+            return None;
+        }
+        let mut scenario = read_result.scenario?;
         scenario.trace = TraceLevel::Off;
         let run = evaluate(&scenario, RunOptions::default());
         Some((run.stop_reason, run.assertions))

@@ -48,10 +48,12 @@ pub fn format_comparison(comparison: &Comparison) -> String {
         );
     }
     // The coefficients of a fit are in base units, which are readable only for counts.
-    for (name, points) in series.iter().filter(|_| [x_unit, unit] == [&Unit::None; 2]) {
-        let means: Vec<(f64, f64)> =
-            points.iter().filter_map(|it| Some((it.x, it.mean()?.value))).collect();
-        text.extend(describe_fit(name, y, x, &means).map(|fit| format_fit(&fit)));
+    if [x_unit, unit] == [&Unit::None; 2] {
+        for (name, points) in series.iter() {
+            let means: Vec<(f64, f64)> =
+                points.iter().filter_map(|it| Some((it.x, it.mean()?.value))).collect();
+            text.extend(describe_fit(name, y, x, &means).map(|fit| format_fit(&fit)));
+        }
     }
     text.extend(notes.iter().map(|note| format!("  {note}\n")));
     text + "\n"

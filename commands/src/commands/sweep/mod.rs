@@ -257,10 +257,12 @@ impl<'a> Sweep<'a> {
         };
         report(&plan.warnings);
         let first_runs = plan.runs.iter().filter(|run| run.replicate == 0);
-        for run in first_runs.filter(|_| location.trust == Trust::Received) {
-            let scenario =
-                plan.scenario(&sources, run, registry.entries()).map_err(Error::usage)?;
-            plan::require_program(&scenario)?;
+        if location.trust == Trust::Received {
+            for run in first_runs {
+                let scenario =
+                    plan.scenario(&sources, run, registry.entries()).map_err(Error::usage)?;
+                plan::require_program(&scenario)?;
+            }
         }
         let dir = OutputPath::named(&args.runs_dir).join(sweep::directory(&plan.description));
         Ok(Sweep { out, registry, args, file: path, sources, plan, shard, dir })

@@ -131,7 +131,7 @@ impl FinishedRun<'_> {
     /// clocks.
     fn latencies(&self) -> Histogram {
         let clocks_agree = !self.loop_stats.is_empty();
-        latencies(self.run.trace.as_ref().filter(|_| clocks_agree))
+        latencies(if clocks_agree { self.run.trace.as_ref() } else { None })
     }
 
     /// Tabulates the real and simulated metrics.

@@ -129,7 +129,7 @@ pub fn run(
     let mut documents = Vec::new();
     let mut counts = run_report::VerdictCounts::default();
     let names = selected.iter().map(|(planned, _)| planned.scenario.name.chars().count());
-    let name_width = names.max().filter(|_| selected.len() > 1);
+    let name_width = if selected.len() > 1 { names.max() } else { None };
     let mut progress = Progress::new(selected.len(), args.json || out.is_quiet());
     for (planned, simulated) in &selected {
         progress.set_message(&planned.scenario.name);

@@ -158,12 +158,10 @@ impl LiveServer {
         let (headers, address) = (request.headers(), self.address);
         let is_own = *headers.get("host")? == address.to_string()
             && headers.get("origin").is_none_or(|it| *it == format!("http://{address}"));
-        request
-            .uri()
-            .path()
-            .strip_prefix(&format!("/{}/", self.token))
-            .filter(|_| is_own)
-            .map(str::to_owned)
+        if !is_own {
+            return None;
+        }
+        request.uri().path().strip_prefix(&format!("/{}/", self.token)).map(str::to_owned)
     }
 
     fn route(&self, request: &mut Request<Body>, path: &str) -> io::Result<String> {

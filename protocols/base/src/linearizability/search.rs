@@ -236,14 +236,16 @@ impl<'a, S: SequentialSpec> Search<'a, S> {
             SearchMode::Bounded(2),
             SearchMode::Bounded(4),
         ];
-        for mode in first.into_iter().filter(|_| goal == Goal::One) {
-            let result = steps.with_limit(steps.remaining / 8, |steps| {
-                self.explore_within(mode, starts, goal, steps)
-            });
-            match result {
-                SearchResult::Linearizable(_) if mode != SearchMode::Relaxed => return result,
-                SearchResult::NotLinearizable(_) if !self.pruned => return result,
-                _ => (),
+        if goal == Goal::One {
+            for mode in first {
+                let result = steps.with_limit(steps.remaining / 8, |steps| {
+                    self.explore_within(mode, starts, goal, steps)
+                });
+                match result {
+                    SearchResult::Linearizable(_) if mode != SearchMode::Relaxed => return result,
+                    SearchResult::NotLinearizable(_) if !self.pruned => return result,
+                    _ => (),
+                }
             }
         }
         self.explore_within(SearchMode::Exhaustive, starts, goal, steps)

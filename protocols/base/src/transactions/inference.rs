@@ -200,16 +200,17 @@ impl<'h> Inference<'h> {
 
     /// Checks that no two transactions updated the same version. Either order of their writes would close a cycle.
     fn check_lost_updates(&self, key: u64, accesses: &Key<'_>) -> Checked {
-        for readers in accesses.readers.values().filter(|_| self.graph.level >= Isolation::Snapshot)
-        {
-            let mut updaters = readers.iter().filter(|it| accesses.installed.contains_key(it));
-            if let Some((first, second)) = updaters.next().zip(updaters.next()) {
-                return anomaly(
-                    "lost-update",
-                    &[*first, *second],
-                    key,
-                    "T1 and T2 both wrote after they had read the same version",
-                );
+        if self.graph.level >= Isolation::Snapshot {
+            for readers in accesses.readers.values() {
+                let mut updaters = readers.iter().filter(|it| accesses.installed.contains_key(it));
+                if let Some((first, second)) = updaters.next().zip(updaters.next()) {
+                    return anomaly(
+                        "lost-update",
+                        &[*first, *second],
+                        key,
+                        "T1 and T2 both wrote after they had read the same version",
+                    );
+                }
             }
         }
         Ok(())

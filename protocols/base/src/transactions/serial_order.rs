@@ -117,8 +117,8 @@ pub(super) fn search(inference: &Inference<'_>) -> Verdict {
         if prefix.ready.is_empty() {
             return Verdict::Valid;
         }
-        if let Some(&next @ (.., index)) =
-            prefix.ready.range((after, Bound::Unbounded)).next().filter(|_| !is_dead_end)
+        if let Some(&next @ (.., index)) = prefix.ready.range((after, Bound::Unbounded)).next()
+            && !is_dead_end
         {
             after = Bound::Excluded(next);
             if prefix.allows(index) {

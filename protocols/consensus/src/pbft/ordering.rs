@@ -211,7 +211,9 @@ impl<C: Payload> Pbft<C> {
             return;
         };
         let accepted = slot.accepted.clone().filter(|proposal| proposal.view == self.view);
-        if let Some(proposal) = accepted.filter(|_| is_normal) {
+        if let Some(proposal) = accepted
+            && is_normal
+        {
             let prepared = slot.certificate.as_ref().map(|existing| &existing.proposal);
             let matching =
                 slot.prepares.iter().filter(|(_, (candidate, _))| *candidate == proposal);

@@ -42,7 +42,7 @@ fn agreement_among<V: Payload, P: Port<Indication = Decide<V>>>(
             Observation::Recovered(node) if cx.failures.is_correct(node) => node,
             _ => return Ok(()),
         };
-        let own = decided.get(&node).filter(|_| is_covered(cx.failures, node));
+        let own = if is_covered(cx.failures, node) { decided.get(&node) } else { None };
         for (value, at) in own.into_iter().flatten() {
             for (other, values) in decided.iter().filter(|(other, _)| **other != node) {
                 if let Some((theirs, before)) = values.iter().find(|(theirs, _)| *theirs != value)

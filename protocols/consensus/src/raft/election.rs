@@ -329,7 +329,8 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
         let is_new_term = term != self.persistent.current_term;
         if is_new_term || voted_for != self.persistent.voted_for {
             (self.persistent.current_term, self.persistent.voted_for) = (term, voted_for);
-            let voted_for = voted_for.filter(|_| !self.settings.has_bug(Bug::KeepsVoteInMemory));
+            let voted_for =
+                if self.settings.has_bug(Bug::KeepsVoteInMemory) { None } else { voted_for };
             fx.persist(DiskWrite::Term { term, voted_for });
         }
         if is_new_term {

@@ -235,7 +235,9 @@ fn match_index_never_decreases<C, Q>(
         let (log, first) = (&after.persistent.log, old.last.index + 1);
         let was_always_member =
             (first..=log.last().index).all(|index| log.members_at(index).contains(node));
-        if let Some(new_progress) = new.peers.get(node).filter(|_| was_always_member) {
+        if let Some(new_progress) = new.peers.get(node)
+            && was_always_member
+        {
             check_never_decreases(
                 format_args!("the match index of {node}"),
                 *match_index,

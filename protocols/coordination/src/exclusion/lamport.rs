@@ -124,11 +124,12 @@ impl LamportExclusion {
     fn on_message(&mut self, from: NodeId, msg: Message, fx: &mut impl Effects<Self>) {
         let (Message::Request(timestamp) | Message::Reply(timestamp) | Message::Release(timestamp)) =
             msg;
-        let Some(last_received) =
-            self.last_received.get_mut(from.index()).filter(|_| timestamp.node == from)
-        else {
+        let Some(last_received) = self.last_received.get_mut(from.index()) else {
             return fx.mark("exclusion_message_rejected");
         };
+        if timestamp.node != from {
+            return fx.mark("exclusion_message_rejected");
+        }
         if *last_received >= Some(timestamp) {
             fx.mark("lamport_out_of_order");
         }

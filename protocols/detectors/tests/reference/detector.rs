@@ -43,11 +43,12 @@ pub fn check(h: &History, info: &PropertyInfo) -> Option<Verdict> {
         }),
         "strong_completeness" => all(h.nodes(), |crashed| {
             let crash = h.last_fault(EncodedObservation::Crashed, crashed, END);
-            let Some(crash) =
-                crash.filter(|_| h.is_down(crashed, END) && !h.is_absent(crashed, END))
-            else {
+            let Some(crash) = crash else {
                 return Holds;
             };
+            if !h.is_down(crashed, END) || h.is_absent(crashed, END) {
+                return Holds;
+            }
             all(
                 h.nodes().into_iter().filter(|node| h.is_correct_since(*node, crash.index)),
                 |node| {

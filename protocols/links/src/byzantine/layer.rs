@@ -243,9 +243,12 @@ impl Attack {
         };
         let count =
             u32::try_from(candidates().count()).expect("the history length should fit in a u32");
-        let Some(to) = without_self(to, env).filter(|_| count > 0) else {
+        let Some(to) = without_self(to, env) else {
             return false;
         };
+        if count == 0 {
+            return false;
+        }
         let choice = env.pick_for_adversary("byzantine_replay", count);
         let Some(earlier) = candidates().nth(choice as usize) else {
             return false;
@@ -381,7 +384,7 @@ fn flood(
     sends: &mut Vec<Transmit<AnyMessage>>,
     env: &Env,
 ) -> bool {
-    let to = without_self(send.to, env).filter(|_| copies > 0);
+    let to = if copies > 0 { without_self(send.to, env) } else { None };
     let msg = send.msg.clone();
     sends.push(send);
     let Some(to) = to else {

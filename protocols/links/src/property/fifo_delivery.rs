@@ -86,7 +86,9 @@ impl<M: Payload> Property<Port<M>> for FifoDelivery<M> {
             channel.highest_delivered = number;
             let may_lose = failures.has_crashed(from) || failures.has_crashed(to);
             let earlier = channel.undelivered.first().filter(|first| **first < number);
-            if let Some(first) = earlier.filter(|_| !may_lose) {
+            if let Some(first) = earlier
+                && !may_lose
+            {
                 let description =
                     channel.numbers.iter().find(|(_, numbers)| numbers.contains(first));
                 let description = description.map_or_else(|| "one".into(), |(msg, _)| summary(msg));

@@ -39,7 +39,10 @@ impl<M: Payload> Property<Port<M>> for FiniteDuplication<M> {
             ["died out", "may still be in flight"],
             |transmission, entry| {
                 let is_required = ledger.failures.is_correct(transmission.from);
-                let since = entry.sent_at.filter(|_| is_required)?;
+                if !is_required {
+                    return None;
+                }
+                let since = entry.sent_at?;
                 let last = entry.delivered_at.map(|last| last.at);
                 let late = last.filter(|last| *last > end.deadline(since.at));
                 let status = match late {

@@ -101,7 +101,7 @@ impl Scoreboard {
             self.has_reordering |= is_spurious || !segment.is_repeated && segment.order < previous;
             if !is_spurious && segment.order > self.latest.0 {
                 self.latest = (segment.order, rtt);
-                sample = Some(rtt).filter(|_| !segment.is_repeated);
+                sample = if segment.is_repeated { None } else { Some(rtt) };
             }
         }
         self.segments.drain(..cumulative).for_each(|_| self.sacked -= 1);

@@ -553,10 +553,11 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
             let offset = from.offset.max(committed);
             let from = PartitionOffset { offset, ..from };
             if self.settings.commit_mode == CommitMode::WithResult {
-                let records = self.store.read(from, end_offset);
-                let new_counts = records.filter(|_| self.settings.count_by_key);
-                let new_counts = new_counts.map(|(_, record)| &record.key);
-                let new_counts = self.store.counts().incremented(group_number, new_counts);
+                let mut keys = Vec::new();
+                if self.settings.count_by_key {
+                    keys.extend(self.store.read(from, end_offset).map(|(_, record)| &record.key));
+                }
+                let new_counts = self.store.counts().incremented(group_number, keys);
                 let mut changes = vec![LogChange::Committed(group_number, from, end_offset)];
                 changes.extend(new_counts.iter().map(LogChange::CountUpdated));
                 self.last_transaction.seq += 1;

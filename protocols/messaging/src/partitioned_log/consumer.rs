@@ -743,7 +743,7 @@ impl<Q: AtLeast<FairLoss>> LogConsumer<Q> {
     fn version_policy(&self, version: u32) -> Option<UnknownVersionPolicy> {
         // Each restart upgrades the consumer to the next release.
         let release = self.incarnation + 1;
-        self.settings.unknown_version.filter(|_| version > release)
+        if version > release { self.settings.unknown_version } else { None }
     }
 
     /// Commits a batch whose results are written, unless it was committed before processing.

@@ -181,11 +181,11 @@ impl Property<Messaging> for ExactCounts {
                 }
                 _ => format!("the count {subject} is {sum}, and there were {accepted} records"),
             };
-            match self.keys.get(key).and_then(|it| it.duplicate).filter(|_| sum > accepted) {
-                Some(id) => {
+            match self.keys.get(key).and_then(|it| it.duplicate) {
+                Some(id) if sum > accepted => {
                     Description::about(id, format!("{message}; {id} was processed more than once"))
                 }
-                None => message.into(),
+                _ => message.into(),
             }
         })
     }

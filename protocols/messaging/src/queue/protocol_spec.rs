@@ -437,6 +437,7 @@ impl QueueSettings {
             _ => emits.is_some(),
         };
         let store = self.store_node().zip(self.idempotency_store);
+        let poll_interval = if is_store { None } else { self.poll_interval };
         ConsumerSettings {
             emits,
             producer: publishes.then(|| self.producer()),
@@ -449,7 +450,7 @@ impl QueueSettings {
             mirror: self.mirror(),
             reconnects: self.heartbeat_interval.is_some() && !is_store,
             receipts: self.confirm_mode == ConfirmMode::UntilDelivered,
-            polling: self.poll_interval.filter(|_| !is_store).map(|interval| PollSettings {
+            polling: poll_interval.map(|interval| PollSettings {
                 interval,
                 retry_interval: self.poll_wait.saturating_add(self.producer.retry_interval),
             }),

@@ -168,9 +168,12 @@ impl QueueState {
         self.remove_undelivered((Reverse(publish.priority), offset));
         let was_ready = self.ready.remove(&(Reverse(publish.priority), offset));
         let was_first = was_ready || is_unacked;
-        let Some(group) = self.group_of(publish).filter(|_| was_first) else {
+        let Some(group) = self.group_of(publish) else {
             return;
         };
+        if !was_first {
+            return;
+        }
         let blocked = self.groups.get_mut(&group);
         let next = blocked.and_then(|blocked| {
             // Skip blocked messages that have expired or been dropped.

@@ -64,7 +64,8 @@ impl<P: Payload, G: Guarantee> Property<MulticastPort<P, G>> for DeliveryLatency
 
     fn finish(&mut self, end: &RunEnd) -> CheckResult {
         // In an idle system, the missing deliveries never happen.
-        let records = self.table.records.iter().filter(|_| end.idle_since.is_none());
+        let records =
+            if end.idle_since.is_none() { self.table.records.iter() } else { Default::default() };
         let records = records.filter(|((origin, _), _)| !self.table.failures.is_untrusted(*origin));
         let missing = records.flat_map(|((origin, _), record)| {
             let expected = self.table.expected_deliveries(record);

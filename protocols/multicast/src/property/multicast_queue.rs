@@ -87,9 +87,12 @@ impl<P: Payload> MulticastQueues<P> {
         payload: &P,
     ) -> QueuePosition<P> {
         let queue = self.queues.get_mut(&origin);
-        let Some(queue) = queue.filter(|_| is_checked(&self.failures, node)) else {
+        let Some(queue) = queue else {
             return QueuePosition::Unchecked;
         };
+        if !is_checked(&self.failures, node) {
+            return QueuePosition::Unchecked;
+        }
         let position = queue.position(node, payload);
         if matches!(position, QueuePosition::Next(_)) {
             queue.delivered[node.index()] += 1;

@@ -87,9 +87,12 @@ pub fn check_deliveries(
                 "agreement" => h.is_correct(d.node, END),
                 _ => !h.is_byzantine(d.node, END),
             };
-            let Some(k) = number(d).filter(|_| is_checked) else {
+            let Some(k) = number(d) else {
                 return Holds;
             };
+            if !is_checked {
+                return Holds;
+            }
             let sent = multicasts_of(&d.value).get(k).map_or(d.index, |c| c.index.min(d.index));
             let required = h.nodes().into_iter().filter(|node| h.is_correct_since(*node, sent));
             all(required, |node| h.eventually(d.at, kth_delivery(&d.value, k, node)))

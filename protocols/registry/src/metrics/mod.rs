@@ -97,7 +97,7 @@ pub const MARK_COUNT: Metric = Metric::number("count", "number of times that a m
 /// Returns the mark that a metric such as `count(election)` counts.
 pub fn counted_mark(name: &str) -> Option<&str> {
     let (base, label) = split_label(name);
-    label.filter(|_| base == MARK_COUNT.name)
+    if base == MARK_COUNT.name { label } else { None }
 }
 
 /// Splits the name of a metric into its base name and its label, which is `None` for a plain name.

@@ -169,7 +169,10 @@ fn to_sequence(value: &Value, length: usize) -> Option<Vec<Value>> {
     let Value::Object(entries) = value else { return value.as_array().cloned() };
     let mut items = vec![Value::from(0); length];
     for (key, count) in entries {
-        let index = usize::from(key.parse::<u16>().ok().filter(|_| count.is_u64())?);
+        if !count.is_u64() {
+            return None;
+        }
+        let index = usize::from(key.parse::<u16>().ok()?);
         items.resize(items.len().max(index + 1), 0.into());
         items[index] = count.clone();
     }

@@ -107,7 +107,9 @@ impl<V: Payload> State<V> {
             return cx.conflict(at, &[node, other], message);
         }
         let is_newer = self.newest.as_ref().is_none_or(|newest| newest.begun < begun);
-        if let Some(value) = value.filter(|_| is_newer) {
+        if let Some(value) = value
+            && is_newer
+        {
             self.newest =
                 Some(Newest { begun, value: value.clone(), read: Ignored((node, cx.moment)) });
         }

@@ -301,9 +301,9 @@ impl<S: Service> Caller<S> {
                 Step::Wake | Step::Wait => {
                     // Inner policies go first, so that the outer ones observe their errors.
                     let is_due = |frame: &Frame| frame.wake_at.is_some_and(|at| at <= now);
-                    match call.frames.iter().rposition(is_due).filter(|_| is_timer) {
-                        Some(frame) => self.wake(&mut call, frame, now, fx),
-                        None => return self.suspend(call, now, fx),
+                    match call.frames.iter().rposition(is_due) {
+                        Some(frame) if is_timer => self.wake(&mut call, frame, now, fx),
+                        _ => return self.suspend(call, now, fx),
                     }
                 }
             };
@@ -319,7 +319,9 @@ impl<S: Service> Caller<S> {
         fx: &mut impl Effects<P>,
     ) {
         let wake_at = call.frames.iter().filter_map(|frame| frame.wake_at).min();
-        if let Some(at) = wake_at.filter(|_| wake_at != call.armed) {
+        if let Some(at) = wake_at
+            && wake_at != call.armed
+        {
             fx.arm(Timer::Attempt(call.number).into(), at.since(now));
             call.armed = wake_at;
         }

@@ -111,7 +111,8 @@ impl<S: Service> Caller<S> {
     ) -> Step<S::Reply> {
         let (index, parameters) = (call.attempts.len(), &call.parameters);
         let edge = &self.edges[parameters.edge];
-        let deadline = match route.deadline.filter(|_| edge.propagates_deadline) {
+        let propagated = if edge.propagates_deadline { route.deadline } else { None };
+        let deadline = match propagated {
             None => Deadline::None,
             Some(at) if edge.has_absolute_deadline => {
                 Deadline::Absolute(fx.now().after(at.since(now)))

@@ -121,7 +121,7 @@ impl<S: Service, T: Clone> Executor<S, T> {
     ) {
         let key = job.key;
         // Read-only calls have no completion records.
-        let retention = self.retention.filter(|_| !S::is_read_only(&job.request));
+        let retention = if S::is_read_only(&job.request) { None } else { self.retention };
         let mut is_full = self.workers.is_full();
         if let Some(retention) = retention {
             if let Some((mark, result)) = self.check_duplicate(&retention, &job, fx) {
@@ -143,7 +143,9 @@ impl<S: Service, T: Clone> Executor<S, T> {
             }
             return self.reply(&waiter, key, Some(CallResult::Rejected), fx);
         }
-        if let Some(spans) = self.spans.as_mut().filter(|_| self.workers.is_saturated()) {
+        if let Some(spans) = self.spans.as_mut()
+            && self.workers.is_saturated()
+        {
             spans.push(Span::Queued(key, job.request.clone()));
         }
         job.waiters = alloc::vec![waiter];

@@ -121,7 +121,11 @@ impl<S: Service, T: Clone> Executor<S, T> {
                         key: IdempotencyKey { subcall, ..key },
                         request,
                         hosts,
-                        deadline: job.deadline.filter(|_| self.caller.propagates_deadline(edge)),
+                        deadline: if self.caller.propagates_deadline(edge) {
+                            job.deadline
+                        } else {
+                            None
+                        },
                         first_incomplete: Some(first_incomplete),
                         job: number,
                     };

@@ -42,11 +42,12 @@ impl<S: Service> Property<Rpc<S>> for SingleWriter {
         else {
             return Ok(());
         };
-        let Some(token) = S::fencing_token(&executed.request)
-            .filter(|_| S::took_effect(&executed.request, &executed.reply))
-        else {
+        let Some(token) = S::fencing_token(&executed.request) else {
             return Ok(());
         };
+        if !S::took_effect(&executed.request, &executed.reply) {
+            return Ok(());
+        }
         self.writes += 1;
         let object = (server, S::object_id(&executed.request));
         let this = (token, executed.key, Ignored(moment));

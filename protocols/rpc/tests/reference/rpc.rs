@@ -206,8 +206,10 @@ pub fn check(h: &History, info: &PropertyInfo) -> Option<Verdict> {
         }),
         "single_writer" => {
             let writes = select(&unique_executions, |x| {
-                let token = ExampleServices::fencing_token(&x.request)
-                    .filter(|_| ExampleServices::took_effect(&x.request, &x.reply))?;
+                let token = ExampleServices::fencing_token(&x.request)?;
+                if !ExampleServices::took_effect(&x.request, &x.reply) {
+                    return None;
+                }
                 Some((ExampleServices::object_id(&x.request), token))
             });
 

@@ -392,7 +392,9 @@ impl<'r> Builder<'r> {
         };
         for root in 0..count {
             let mut path = vec![root];
-            while let Some(&caller) = path.last().filter(|_| !order.contains(&root)) {
+            while let Some(&caller) = path.last()
+                && !order.contains(&root)
+            {
                 let Some((callee, span)) = unordered_callee(caller, &order) else {
                     order.extend(path.pop());
                     continue;

@@ -206,8 +206,8 @@ impl Instance {
         if let Some(poll) = &service.settings.poll {
             fx.arm(Timer::Poll, poll.every);
         }
-        if let Some(settings) =
-            service.settings.autoscale.filter(|_| service.autoscaler == Some(fx.me()))
+        if let Some(settings) = service.settings.autoscale
+            && service.autoscaler == Some(fx.me())
         {
             fx.arm(Timer::Autoscale, settings.every);
         }

@@ -116,9 +116,10 @@ impl<'a> LanguageService<'a> {
                 },
             }));
         }
-        let unsupported = protocol
-            .filter(|_| path == "scenario.faults")
-            .map_or(&[][..], |it| it.info.unsupported_faults);
+        let unsupported = match protocol {
+            Some(protocol) if path == "scenario.faults" => protocol.info.unsupported_faults,
+            _ => &[],
+        };
         for doc in self.docs.iter().filter(|it| it.path == path) {
             // The options of a node set are examples.
             let names = doc.options.iter().filter_map(|it| it.split('(').next());
@@ -201,9 +202,11 @@ impl<'a> LanguageService<'a> {
                             .rsplit('.')
                             .next()
                             .is_some_and(|it| it.starts_with(char::is_uppercase));
-                        fields
-                            .nth(scope.position)
-                            .filter(|_| is_constructor && scope.position == scope.positional)
+                        if is_constructor && scope.position == scope.positional {
+                            fields.nth(scope.position)
+                        } else {
+                            None
+                        }
                     }
                 };
                 found.map(|(_, doc)| doc.path.clone()).unwrap_or_default()

@@ -191,7 +191,8 @@ impl MetricExpr {
         };
         let (mut statistic, mut kind) = (None, None);
         let is_labeled = metrics.iter().any(|info| info.name == text);
-        let metric_info = match call.filter(|_| !is_labeled) {
+        let call = if is_labeled { None } else { call };
+        let metric_info = match call {
             None => info(text)?,
             Some((word, inner)) => match (self::parse_statistic(word.trim()), info(word.trim())) {
                 (Some(parsed), _) => {

@@ -221,7 +221,7 @@ pub(super) fn parse_node_list(
 /// Converts a percentage to thousandths. For example, `99.5` becomes 995.
 fn parse_permille(percent: &str) -> Option<u32> {
     let (whole, tenths) = percent.split_once('.').unwrap_or((percent, "0"));
-    let tenths = tenths.parse().ok().filter(|_| tenths.len() == 1);
+    let tenths = if tenths.len() == 1 { tenths.parse().ok() } else { None };
     let (whole, tenths): (u32, u32) = (whole.parse().ok()?, tenths?);
     let permille = whole.checked_mul(10)?.checked_add(tenths)?;
     (1..=1_000).contains(&permille).then_some(permille)

@@ -75,9 +75,11 @@ pub(super) fn to_plain_ron(
                 }
             } else if is_value && word(index + 1) != ":" && bracket.named.is_none() {
                 bracket.positional.get_or_insert(range.clone());
-            } else if let Some(named) = bracket.named.clone().filter(|_| {
-                is_value && word(index + 1) != ":" && !word(index).starts_with(['#', '='])
-            }) {
+            } else if let Some(named) = bracket.named.clone()
+                && is_value
+                && word(index + 1) != ":"
+                && !word(index).starts_with(['#', '='])
+            {
                 let diagnostic = error(range, "a positional argument follows a named one")
                     .label("name this argument, or move it to the front");
                 return Err(diagnostic.secondary_label(to_span(named), "named argument").into());

@@ -238,7 +238,9 @@ impl<'r> Fields<'r> {
                 FIELD_EXAMPLES.iter().find(|it| it.0 == name).map(|it| it.1),
             );
         }
-        if let Some(variation) = notation.variation.filter(|_| !node.is_specified()) {
+        if let Some(variation) = notation.variation
+            && !node.is_specified()
+        {
             self.cx.free_settings.borrow_mut().push(FreeSetting {
                 parent: self.path.clone(),
                 name,

@@ -90,7 +90,10 @@ fn read(field: FieldContext<'_, '_>, source_path: String) -> Option<LoadedFile> 
     let cx = field.parent.cx;
     // A saved failure uses the data files of the scenario that was searched.
     let is_failure = cx.directory().extension().is_some_and(|it| it == FAILURES_EXTENSION);
-    let directory = cx.directory().parent().filter(|_| is_failure).unwrap_or(cx.directory());
+    let directory = match cx.directory().parent() {
+        Some(parent) if is_failure => parent,
+        _ => cx.directory(),
+    };
     let is_own = cx.trust() == Trust::NamedByUser && is_inside(&path, directory);
     let name = FileReference { source_path, location, digest: digest(&text), is_own };
     Some(LoadedFile { name, text })

@@ -99,7 +99,7 @@ pub(crate) fn tokenize(text: &str) -> Result<Vec<(Token<'_>, Range<usize>)>, Exp
             result.push((Token::Quantity(&rest[..end]), offset..offset + end));
             offset += end;
         } else if let Some(fraction) = percentage(&rest[..length], &rest[length..])
-            .filter(|_| matches!(token, Token::Number(_)))
+            && matches!(token, Token::Number(_))
         {
             result.push((Token::Number(fraction), offset..offset + length + 1));
             offset += length + 1;
@@ -118,7 +118,10 @@ fn percentage(number: &str, rest: &str) -> Option<f64> {
         next.starts_with(|it: char| it.is_alphanumeric() || matches!(it, '(' | '.' | '_'));
     let is_keyword = matches!(&next[..name_length(next)], "and" | "or" | "where");
     // A division could differ from the decimal fraction in its last digit.
-    format!("{}e-2", number.replace('_', "")).parse().ok().filter(|_| !is_operand || is_keyword)
+    if is_operand && !is_keyword {
+        return None;
+    }
+    format!("{}e-2", number.replace('_', "")).parse().ok()
 }
 
 /// Replaces the label in `p99(call_latency(api->db))` and its parentheses with underscores, so that the metric is one

@@ -120,7 +120,8 @@ fn suggest_unit(original: RawRon<'_>, replacement: RawRon<'_>) -> Option<String>
         return None;
     };
     let number = replacement.text.trim();
-    number.parse::<f64>().ok().filter(|_| Amount::parse(&original).is_some())?;
+    Amount::parse(&original)?;
+    number.parse::<f64>().ok()?;
     let unit = original.trim().trim_start_matches(|c: char| !c.is_alphabetic());
     Some(format!("{number}{unit}"))
 }

@@ -72,14 +72,14 @@ fn invalid_rate_diagnostic(
                 .into_iter()
                 .find(|known| *known == normalized)
                 .or_else(|| units.into_iter().find(matches_ignoring_case));
-            match suggestion.filter(|_| !unit.is_empty()) {
-                Some(suggestion) => {
+            match suggestion {
+                Some(suggestion) if !unit.is_empty() => {
                     let number = text[..text.len() - unit.len()].trim();
                     let edits =
                         vec![(span.range(), format!("\"{}{suggestion}\"", sanitize_input(number)))];
                     diagnostic.help(format!("did you mean `{suggestion}`?"), edits)
                 }
-                None => diagnostic.help(RATE_HELP, Vec::new()),
+                _ => diagnostic.help(RATE_HELP, Vec::new()),
             }
         }
         RateError::Syntax => {

@@ -126,7 +126,9 @@ pub(crate) fn checks_and_metrics(scenario: &Scenario) -> MonitorConfig {
             names.push(metric.name);
             names.extend(metric.breakdown);
         }
-        if let Some(completions) = metric.completions.filter(|_| checks_recovery) {
+        if let Some(completions) = metric.completions
+            && checks_recovery
+        {
             names.extend([metric.name, completions]);
         }
     }

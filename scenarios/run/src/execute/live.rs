@@ -149,7 +149,8 @@ impl LiveRun {
 
     /// Returns the time of the next event, unless the system is idle.
     pub fn next_instant(&mut self) -> Option<SimTime> {
-        self.engine.next_at().filter(|_| !self.engine.is_quiescent())
+        let next = self.engine.next_at();
+        if self.engine.is_quiescent() { None } else { next }
     }
 
     /// Runs up to the first later instant without an event, and returns its time. An action has that instant to itself.

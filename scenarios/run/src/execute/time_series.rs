@@ -98,9 +98,12 @@ impl MetricSampler {
     fn downsample(&mut self) {
         let periodic_samples =
             self.snapshots.iter().filter(|snapshot| !snapshot.is_required).count();
-        let Some(interval) = self.interval.filter(|_| periodic_samples > SNAPSHOTS_MAX) else {
+        let Some(interval) = self.interval else {
             return;
         };
+        if periodic_samples <= SNAPSHOTS_MAX {
+            return;
+        }
         let interval = interval.saturating_mul(2);
         self.interval = Some(interval);
         let mut kept: Vec<Sample> = Vec::with_capacity(self.snapshots.len());

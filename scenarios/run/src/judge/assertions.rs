@@ -52,8 +52,8 @@ pub(super) fn evaluate(
                         outcome,
                         verdict,
                     );
-                    if let Some(violation) =
-                        result.violation.as_ref().filter(|_| result.detected_at.is_none())
+                    if let Some(violation) = result.violation.as_ref()
+                        && result.detected_at.is_none()
                     {
                         result.detail = if violation.is_late {
                             "violated: too late"

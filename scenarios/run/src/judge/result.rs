@@ -154,7 +154,7 @@ impl AssertionResult {
     #[must_use]
     pub fn violating_event(&self) -> Option<Moment> {
         let safety_violation =
-            self.violation.as_ref().filter(|_| self.class == AssertionClass::Always);
+            if self.class == AssertionClass::Always { self.violation.as_ref() } else { None };
         self.detected_at.or(safety_violation.map(|violation| violation.since))
     }
 

@@ -314,7 +314,8 @@ impl<'a> FaultPlanner<'a> {
         for at in starts.take_while(|at| *at <= horizon && *at < last.unwrap_or(SimDuration::MAX)) {
             // A fault that repeats until the end of the run is `Recurring`, which does not extend liveness deadlines.
             // If every repetition extended them, no deadline would ever expire.
-            let duration = match (end, last.filter(|_| ends_in_time)) {
+            let series_end = if ends_in_time { last } else { None };
+            let duration = match (end, series_end) {
                 (FaultDuration::For(length), Some(last)) => FaultDuration::For(
                     length.min(SimDuration::from_nanos(last.as_nanos() - at.as_nanos())),
                 ),

@@ -261,7 +261,7 @@ pub(super) fn faulty_nodes(scenario: &Scenario, outcome: &SimOutcome) -> BTreeSe
     let down = down.filter(|node| !restarts(node));
     let misbehaving = fired_faults.iter().filter_map(|fault| {
         let traits = scenario.faults[fault.number as usize].kind.traits();
-        fault.action.target().filter(|_| traits.makes_node_faulty)
+        if traits.makes_node_faulty { fault.action.target() } else { None }
     });
     misbehaving.chain(down).collect()
 }

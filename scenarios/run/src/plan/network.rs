@@ -44,7 +44,7 @@ pub(super) fn network(scenario: &Scenario, latency: LatencyMode) -> sim::Network
     }
     network.deliveries = scenario.network.delivery_script.as_deref().map(delivery_script);
     network.delayed_messages =
-        delayed_messages(scenario).filter(|_| latency == LatencyMode::Configured);
+        if latency == LatencyMode::Configured { delayed_messages(scenario) } else { None };
     // An assumed link has no link layer, so the simulated network must provide its guarantees.
     network.buffer_during_partition = scenario.links.is_assumed();
     network.authenticated = scenario.links == LinkSpec::Assumed(AssumedGuarantee::Authenticated)
@@ -180,7 +180,7 @@ fn channel_model(
         duplicate: channel.duplicate,
         corrupt: channel.corrupt,
         fifo: channel.fifo,
-        bandwidth: bandwidth.filter(|_| latency == LatencyMode::Configured),
+        bandwidth: if latency == LatencyMode::Configured { bandwidth } else { None },
 
         fault_numbers: ChannelFaultNumbers {
             loss: first_fault_number,
@@ -260,7 +260,9 @@ pub(super) fn fault_reports(scenario: &Scenario) -> Vec<Option<FaultReport>> {
             overrides.bandwidth.is_some() || overrides.queue_bytes.is_some(),
         ];
         for (fault, is_overridden) in entry_faults.iter_mut().zip(is_overridden) {
-            if let Some(fault) = fault.as_mut().filter(|_| !is_overridden) {
+            if let Some(fault) = fault.as_mut()
+                && !is_overridden
+            {
                 fault.is_optional = true;
             }
         }

@@ -99,6 +99,7 @@ impl<'s, C> Engine<'s, C> {
         let mut env = environment(&setup, choice_seed);
         env.is_real_time = real_time.is_some();
         let net = NetworkState::new(&setup, real_time.is_some());
+        let interleaving = if real_time.is_none() { setup.interleaving } else { None };
         Engine {
             limits: setup.limits,
             scheduler: Scheduler::new(net.model(), start_time),
@@ -117,10 +118,7 @@ impl<'s, C> Engine<'s, C> {
             net,
             step: HandlerContext { env, effects: Vec::new() },
             idle_period: IdlePeriod::default(),
-            interleaving: setup
-                .interleaving
-                .filter(|_| real_time.is_none())
-                .map(InterleavingState::new),
+            interleaving: interleaving.map(InterleavingState::new),
             step_inputs: None,
             inspects_handlers: false,
             state_capture: None,

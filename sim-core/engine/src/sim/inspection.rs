@@ -149,7 +149,7 @@ impl AnyEngine<'_> {
         RunEnd {
             at,
             complete,
-            idle_since: idle_since.filter(|_| !self.faults.outlasts_run()),
+            idle_since: if self.faults.outlasts_run() { None } else { idle_since },
             within: SimDuration::ZERO,
             disruptions: self.faults.disruptions().clone(),
         }

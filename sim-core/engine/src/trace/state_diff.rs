@@ -132,7 +132,8 @@ mod tests {
         fn applying_a_diff_gives_the_new_text(texts in prop::array::uniform4("(a|é|,| |, |b, ){0,200}")) {
             let [shared, removed, added, end] = texts.each_ref().map(String::as_str);
             let (old, new) = ([shared, removed, end].concat(), [shared, added, end].concat());
-            let mut rest = old.split(SEPARATOR).filter(|_| !old.is_empty()).map(str::to_owned);
+            let old_parts = if old.is_empty() { vec![] } else { old.split(SEPARATOR).collect() };
+            let mut rest = old_parts.into_iter().map(str::to_owned);
             let mut parts = Vec::new();
             for (kept, deleted, inserted) in steps(&old, &new) {
                 parts.extend(rest.by_ref().take(kept).chain(inserted));

@@ -304,7 +304,9 @@ impl<K: Ord, N> Obligations<K, N> {
         for (key, obligation) in &self.pending {
             is_violated |= add(key, obligation, None);
         }
-        if let Some((key, done, at)) = self.slowest.as_ref().filter(|_| !is_violated) {
+        if let Some((key, done, at)) = self.slowest.as_ref()
+            && !is_violated
+        {
             add(key, done, Some(*at));
         }
         match summary.into_result(noun, String::new()) {

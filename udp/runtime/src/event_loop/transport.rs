@@ -134,7 +134,9 @@ impl Transport {
             if let Some(probe) = Probe::decode(cluster, datagram) {
                 *clock_datagrams += 1;
                 let is_authentic = endpoints.is_none_or(|(peer, _)| peer == probe.from);
-                if let Some(sync) = clock_sync.as_mut().filter(|_| is_authentic) {
+                if let Some(sync) = clock_sync.as_mut()
+                    && is_authentic
+                {
                     sync.receive(probe);
                 }
                 return true;

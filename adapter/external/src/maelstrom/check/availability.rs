@@ -111,7 +111,7 @@ pub fn find_unrecovered(history: &History, end: &RunEnd) -> Option<(NodeId, &'st
     };
     let are_all_up = history.live_nodes.len() == history.nodes as usize;
     let total = history.live_nodes.iter().copied().find(is_unrecovered).map(|it| (it, "operation"));
-    total.or_else(|| find_partial_outage(history, end)).filter(|_| are_all_up)
+    if are_all_up { total.or_else(|| find_partial_outage(history, end)) } else { None }
 }
 
 /// Finds a client whose operations keep failing for longer than the deadline.

@@ -110,7 +110,9 @@ impl History {
             }
             Observation::Indicated(node, Indication::Completion(completion)) => {
                 self.complete(moment, node, completion.index, completion.outcome.clone());
-                if let Some(index) = self.completion_order.last().filter(|_| completion.is_final) {
+                if let Some(index) = self.completion_order.last()
+                    && completion.is_final
+                {
                     self.calls[*index].operation = completion.operation.clone();
                 }
             }

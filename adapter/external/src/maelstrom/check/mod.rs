@@ -212,7 +212,10 @@ impl Property<MaelstromPort> for HistoryChecker {
     }
 
     fn finish(&mut self, end: &RunEnd) -> CheckResult {
-        let cached = self.cached_result.take().filter(|_| self.is_cacheable);
+        if !self.is_cacheable {
+            self.cached_result = None;
+        }
+        let cached = self.cached_result.take();
         let check = || {
             let result = (self.check)(&self.history, end).unwrap_or_else(CheckResult::Violated);
             availability::require_service(&self.history, end, result)

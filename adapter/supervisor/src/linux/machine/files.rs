@@ -150,8 +150,11 @@ impl Machine {
             const TIMES: usize = offset_of!(stat, st_atime) / 8;
             let mut words: [u64; TIMES + 6] = thread.id.read_words(address);
             let [device, inode, _, mode, ..] = words;
-            let modified =
-                self.cache().modified.get(&inode).copied().filter(|_| device == self.0.device);
+            let modified = if device == self.0.device {
+                self.cache().modified.get(&inode).copied()
+            } else {
+                None
+            };
             let time = modified.unwrap_or(START_OF_RUN);
             // Interpreters compare the modification times of installed files with those in their caches.
             let time = match device != self.0.device && mode as mode_t & S_IFMT == S_IFREG {

@@ -174,11 +174,11 @@ impl Machine {
         let is_plain = number != SYS_renameat2 || fifth as c_uint & !RENAME_NOREPLACE == 0;
         let before = source.and_then(|source| target.and_then(|it| Ok((source, it.save()?, it))));
         if thread.execute() == 0 {
-            match before.ok().filter(|_| is_plain) {
-                Some((source, replaced, target)) => {
+            match before.ok() {
+                Some((source, replaced, target)) if is_plain => {
                     self.record(change, source, target, replaced, now)
                 }
-                None => self.cache().journal.commit(),
+                _ => self.cache().journal.commit(),
             }
         }
         Some(Outcome::Execute)

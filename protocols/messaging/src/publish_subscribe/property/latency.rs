@@ -1,6 +1,8 @@
 //! Metrics for notifications: their latency and their number.
 
 use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
+
 use base::seen::SeenSet;
 use kernel::id::NodeId;
 use kernel::property::{
@@ -66,7 +68,11 @@ impl Property<PubSub> for NotificationLatency {
 
     fn finish(&mut self, end: &RunEnd) -> CheckResult {
         // In an idle system, the missing notifications never arrive.
-        let starts = self.required.pending_since().filter(|_| end.idle_since.is_none());
+        let starts = if end.idle_since.is_none() {
+            Vec::from_iter(self.required.pending_since())
+        } else {
+            Vec::new()
+        };
         let mut measurements =
             self.latencies.measure([("notification_latency", Column::Latency)], starts, end);
         measurements.push(Measurement::count("notifications", self.notifications));

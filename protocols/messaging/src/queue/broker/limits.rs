@@ -50,7 +50,7 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         let state = &self.queues[queue];
         let must_drop = self.settings.overflow == Overflow::DropOldest
             && !self.limit(queue).allows(state.usage());
-        state.head().filter(|_| must_drop)
+        if must_drop { state.head() } else { None }
     }
 
     /// Enforces the limit of a queue after a publish. A message that a consumer can take immediately is not dropped.

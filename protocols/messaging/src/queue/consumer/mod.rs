@@ -548,7 +548,10 @@ impl<Q: AtLeast<FairLoss>> Consumer<Q> {
     ) -> bool {
         let release = self.incarnation + 1;
         let version_policy = self.settings.unknown_version;
-        let version_policy = version_policy.filter(|_| version(&delivery.publish) > release);
+        let version_policy = match version_policy {
+            Some(policy) if version(&delivery.publish) > release => Some(policy),
+            _ => None,
+        };
         if version_policy.is_some() {
             fx.mark("version_unknown");
         }

@@ -211,7 +211,7 @@ mod tests {
                 b'r' => (Access::Read(address), Some(Completion::Value(value))),
                 _ => (Access::Write(address, value), Some(Completion::Written)),
             };
-            (NodeId(node.into()), access, completion.filter(|_| kind != b'p'))
+            (NodeId(node.into()), access, if kind != b'p' { completion } else { None })
         };
         let accesses: Vec<_> = history.split(' ').map(parse).collect();
         let mut observations = Vec::new();

@@ -29,7 +29,9 @@ pub(super) fn first_tokens(text: &str, count: usize) -> Vec<Token> {
     let mut tokens = Vec::new();
     let (mut rest, mut line) = (text, 1);
     let mut begins_line = true;
-    while let Some(first) = rest.chars().next().filter(|_| tokens.len() < count) {
+    while let Some(first) = rest.chars().next()
+        && tokens.len() < count
+    {
         let length = if first == '\n' {
             (line, begins_line) = (line + 1, true);
             rest = &rest[1..];

@@ -132,9 +132,8 @@ impl<'a> Rows<'a> {
             })
             // An obligation can exist from the start.
             .or_else(|| {
-                matches!(self.focus, Focus::Obligation { event: 0, .. })
-                    .then_some(0)
-                    .filter(|_| !self.steps.all.is_empty())
+                let is_from_start = matches!(self.focus, Focus::Obligation { event: 0, .. });
+                (is_from_start && !self.steps.all.is_empty()).then_some(0)
             })
     }
 
@@ -241,7 +240,7 @@ impl<'a> Rows<'a> {
             steps.trace.events.last().map_or(0, |it| it.id),
             &waiting[..waiting.len().min(WAITING_MAX)],
         );
-        let variation = self.variation.filter(|_| Policy::of(scenario).has_state_machines);
+        let variation = if Policy::of(scenario).has_state_machines { self.variation } else { None };
         let mut changes = variation
             .map(|it| StateChanges::read(scenario, it, inputs, listed, end))
             .unwrap_or_default();
@@ -382,11 +381,10 @@ pub(super) fn first_difference<'a>(
 
     let known = (0..failing.all.len()).filter_map(|it| contents(failing, it));
     let known = BTreeSet::from_iter(known.filter(|(_, at)| *at <= end).map(|(step, _)| step));
-    let recorded = failing
-        .all
-        .last()
-        .filter(|_| failing.trace.unrecorded_events > 0)
-        .map_or(end, |it| it.at.min(end));
+    let recorded = match failing.all.last() {
+        Some(last) if failing.trace.unrecorded_events > 0 => last.at.min(end),
+        _ => end,
+    };
     let steps = (0..other.all.len())
         .take_while(|it| other.all[*it].at <= recorded)
         .filter_map(|it| contents(other, it));

@@ -239,7 +239,9 @@ impl<'a> Steps<'a> {
             LinkEvent::Received(sender, message) if self.hides_links => Some((*sender, message)),
             _ => None,
         });
-        if let Some((sender, first)) = received.clone().next().filter(|_| !step.is_external()) {
+        if let Some((sender, first)) = received.clone().next()
+            && !step.is_external()
+        {
             let [sent, arrived] = &self.transfers[&(sender, step.node, first.digest.hash)];
             let all = Vec::from_iter(
                 received.map(|(sender, it)| format!("{} from {}", it.text, from(sender))),
@@ -367,10 +369,10 @@ impl<'a> Steps<'a> {
             effects.push(Effect::Local("and more", ""));
         }
         // The link has buffered the other messages, unless a crash discarded them.
-        for (message, to, fate) in
-            copies.into_iter().filter(|_| !step.is_interrupted && !has_incomplete_write)
-        {
-            send(&mut effects, &message.text, to, fate);
+        if !step.is_interrupted && !has_incomplete_write {
+            for (message, to, fate) in copies {
+                send(&mut effects, &message.text, to, fate);
+            }
         }
         effects
     }
@@ -386,10 +388,12 @@ impl<'a> Steps<'a> {
         };
         let is_shown =
             Policy::of(self.scenario).shows_messages && self.is_visible(&self.all[position]);
+        if !is_shown {
+            return Vec::new();
+        }
         self.all[position]
             .events
             .iter()
-            .filter(|_| is_shown)
             .filter_map(effect)
             .filter(|it| {
                 !self.hides_links
@@ -404,7 +408,7 @@ impl<'a> Steps<'a> {
         // The acknowledgments of a hidden link are not the protocol's messages.
         let has_messages = !self.hides_links
             || step.link_events.iter().any(|it| matches!(it, LinkEvent::Sent(..)));
-        let events = step.events.iter().filter(|_| has_messages);
+        let events = if has_messages { step.events.iter() } else { [].iter() };
         let outcomes = events.filter_map(|it| self.outcomes.get(&it.kind.fields().msg?)).flatten();
         step.input.map(|it| &it.kind).into_iter().chain(outcomes).find_map(|it| it.fields().fault)
     }
@@ -423,22 +427,24 @@ impl<'a> Steps<'a> {
     /// Returns each copy that the protocol passed to a hidden link, with its receiver and its fate.
     fn protocol_sends(&self, position: usize) -> Vec<(&'a LinkMessage, NodeId, &'static str)> {
         let (step, mut copies) = (&self.all[position], Vec::new());
-        for event in step.link_events.iter().filter(|_| self.hides_links) {
-            let LinkEvent::Sent(receivers, message) = event else { continue };
-            for &to in receivers {
-                let [sent, received] = &self.transfers[&(step.node, to, message.digest.hash)];
-                let has_arrived = sent.partition_point(|it| *it < position) < received.len();
-                let fate = match self.scenario.links.guarantee() {
-                    _ if has_arrived => "",
-                    _ if !self.disrupted.contains(&(step.node.min(to), step.node.max(to)))
-                        && self.scenario.routing == Routing::Direct =>
-                    {
-                        "in flight"
-                    }
-                    LinkGuarantee::FairLoss => "not received",
-                    _ => self.reliable_fate(step.node, to, step.id()),
-                };
-                copies.push((message, to, fate));
+        if self.hides_links {
+            for event in step.link_events.iter() {
+                let LinkEvent::Sent(receivers, message) = event else { continue };
+                for &to in receivers {
+                    let [sent, received] = &self.transfers[&(step.node, to, message.digest.hash)];
+                    let has_arrived = sent.partition_point(|it| *it < position) < received.len();
+                    let fate = match self.scenario.links.guarantee() {
+                        _ if has_arrived => "",
+                        _ if !self.disrupted.contains(&(step.node.min(to), step.node.max(to)))
+                            && self.scenario.routing == Routing::Direct =>
+                        {
+                            "in flight"
+                        }
+                        LinkGuarantee::FairLoss => "not received",
+                        _ => self.reliable_fate(step.node, to, step.id()),
+                    };
+                    copies.push((message, to, fate));
+                }
             }
         }
         copies

@@ -269,9 +269,11 @@ impl<'e, 's> Locals<'e, 's> {
             }
             Input::Lose(_) | Input::Crash => None,
         };
-        match handled.filter(|_| state.status == Status::Up) {
-            Some(value) => self.enumerate_choices(&state, value, &observed, clock)?,
-            None => {
+        match handled {
+            Some(value) if state.status == Status::Up => {
+                self.enumerate_choices(&state, value, &observed, clock)?
+            }
+            _ => {
                 self.engine.cluster.load_process(node, state.process);
                 let outcome = self.apply(state, observed, &[], input == Input::Crash);
                 self.add_outcome(first, outcome, Witness::default());
@@ -373,7 +375,10 @@ impl<'e, 's> Locals<'e, 's> {
     ) -> Vec<(u32, usize)> {
         let surviving = (0..effects.len()).filter(|index| effects[*index].survives_crash());
         let points = (0..).zip(surviving.chain(is_first_boot.then_some(effects.len())));
-        points.skip(usize::from(!is_observed)).filter(|_| self.may_crash).collect()
+        if !self.may_crash {
+            return Vec::new();
+        }
+        points.skip(usize::from(!is_observed)).collect()
     }
 
     /// Runs a handler. Returns its effects, or `None` if it panicked, and its random choices.

@@ -195,11 +195,15 @@ impl<'e, 's> System<'e, 's> {
             }
             is_quiescent &= is_orphan;
             self.add_outcomes(source, delivery, &step, Some(position), shared, out)?;
-            if let Some(next) = spend(|it| &mut it.duplicates).filter(|_| !step.is_ignored) {
+            if let Some(next) = spend(|it| &mut it.duplicates)
+                && !step.is_ignored
+            {
                 self.add_outcomes(source, delivery, &step, None, next, out)?;
             }
             // With the reduction, a message that is never delivered stands for a lost one.
-            if let Some(next) = spend(|it| &mut it.losses).filter(|_| !self.is_reduced) {
+            if let Some(next) = spend(|it| &mut it.losses)
+                && !self.is_reduced
+            {
                 self.add(source, (node, Input::Lose(id)), Some(position), next, out)?;
             }
         }

@@ -128,7 +128,9 @@ impl AnyEngine<'_> {
                 if has_begun && !loses.is_empty() {
                     self.lose_undelivered(node, loses, number);
                 }
-                if let Some(at) = end.filter(|_| has_begun) {
+                if let Some(at) = end
+                    && has_begun
+                {
                     self.emit_output(|| Output::RestartScheduled { node, at, disk_lost });
                     self.cluster
                         .observe(self.position(), ErasedObservation::RestartScheduled(node));

@@ -88,7 +88,7 @@ impl AnyEngine<'_> {
         if !is_blocking {
             self.release_held();
         }
-        self.schedule_flap(index, next, until.filter(|_| is_blocking));
+        self.schedule_flap(index, next, if is_blocking { until } else { None });
     }
 
     /// Schedules the next flap. With `until`, the partition can suspend deadlines up to that flap, but not beyond `until`.

@@ -87,7 +87,9 @@ impl Channels {
             return Ok(now);
         }
         let is_shared = network.shared_medium;
-        if let Some(departure) = self.frame_departure.filter(|_| is_shared) {
+        if let Some(departure) = self.frame_departure
+            && is_shared
+        {
             return Ok(departure);
         }
         // The uplink is reserved last, so that a copy that overflows either queue takes no time in the other.

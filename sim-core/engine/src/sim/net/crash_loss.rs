@@ -35,7 +35,10 @@ impl AnyEngine<'_> {
 
     /// Returns the number of the crash that lost message `number` on its way from `sender` to `node`, if any.
     pub(super) fn losing_crash(&self, sender: NodeId, node: NodeId, number: u64) -> Option<u32> {
-        let losses = self.net.crash_losses.get(&sender).filter(|_| sender != node)?;
+        let losses = self.net.crash_losses.get(&sender)?;
+        if sender == node {
+            return None;
+        }
         let later = &losses[losses.partition_point(|it| it.last_message < number)..];
         later.iter().find(|it| it.receivers.contains(node)).map(|it| it.fault)
     }

@@ -204,7 +204,9 @@ impl AnyEngine<'_> {
         let Transit { from, to, ordinal, .. } = copy;
         let (model, departure) = (network.channel_model(from, to), self.scheduler.now());
         let partition = self.faults.partition_between(from, to);
-        if let Some(fault) = partition.filter(|_| !network.buffer_during_partition) {
+        if let Some(fault) = partition
+            && !network.buffer_during_partition
+        {
             return Err(DropReason::Partitioned(fault));
         }
         // Loss occurs after transmission, so a lost message still consumes bandwidth.
@@ -340,8 +342,8 @@ impl AnyEngine<'_> {
             )
         };
         let delay = path_delay(&self.net.delay_key, sender).saturating_add(copy.extra_delay);
-        if let Some(DelayedMessages { number, .. }) =
-            network.delayed_messages.as_ref().filter(|_| copy.extra_delay > SimDuration::ZERO)
+        if let Some(DelayedMessages { number, .. }) = network.delayed_messages.as_ref()
+            && copy.extra_delay > SimDuration::ZERO
         {
             let message = self.net.in_flight.get(slot);
             let event = message.first_event + message.copy_index(to, &network.overlay);
@@ -491,7 +493,8 @@ impl AnyEngine<'_> {
 
     fn drop_copy_as(&mut self, kind: EventKind, to: NodeId, slot: u32, reason: DropReason) {
         // A crash fires once, however many copies it discards.
-        let fault = reason.fault().filter(|_| !matches!(reason, DropReason::SenderCrashed(_)));
+        let fault =
+            if matches!(reason, DropReason::SenderCrashed(_)) { None } else { reason.fault() };
         let fault = fault.unwrap_or(u32::MAX);
         self.record_copy_event(kind, to, slot, fault, |msg, text| TraceEventKind::Drop {
             msg,

@@ -53,7 +53,7 @@ impl AnyEngine<'_> {
         let takes_time = self.processes.is_up(node) && !is_canceled;
         let (now, key) = (self.scheduler.now(), self.processes.keys.processing.get());
         let state = self.processes.fault_state(node);
-        let slow = state.slowdowns.last_mut().filter(|_| takes_time);
+        let slow = if takes_time { state.slowdowns.last_mut() } else { None };
         let Some(((processing, ordinal), fault)) = slow else {
             return self.dispatch_input(node, input);
         };

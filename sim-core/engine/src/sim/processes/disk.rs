@@ -79,10 +79,12 @@ impl AnyEngine<'_> {
         }
         disk.bytes_written = used;
         let latency = disk.latency.last();
-        let Some((latency, fault)) = latency.filter(|_| self.cluster.waits_for_device(write))
-        else {
+        let Some((latency, fault)) = latency else {
             return WriteStatus::Durable;
         };
+        if !self.cluster.waits_for_device(write) {
+            return WriteStatus::Durable;
+        }
         let delay = latency.sample(draws, 1);
         self.record_fault_effect(fault, event);
         if delay == SimDuration::ZERO {
