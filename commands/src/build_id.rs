@@ -51,7 +51,8 @@ fn hash_executable() -> io::Result<String> {
 /// Returns the checksum and length of a file, in hexadecimal.
 fn checksum_and_length(mut file: impl Read) -> io::Result<String> {
     let mut hasher = crc32fast::Hasher::new();
-    let (mut buffer, mut length) = (vec![0; BUFFER_SIZE], 0);
+    let mut buffer = vec![0; BUFFER_SIZE];
+    let mut length = 0;
     loop {
         match file.read(&mut buffer) {
             Ok(0) => return Ok(format!("{:08x}-{length:x}", hasher.finalize())),

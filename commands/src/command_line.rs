@@ -98,8 +98,8 @@ const COMMAND_GROUPS: [(&str, &[&str]); 4] = [
 /// Returns the command line with grouped subcommands in its help. clap itself can list them only under one heading.
 fn command() -> clap::Command {
     let command = Cli::command();
-    let (heading, literal) =
-        (command.get_styles().get_header(), command.get_styles().get_literal());
+    let heading = command.get_styles().get_header();
+    let literal = command.get_styles().get_literal();
     let mut groups = String::new();
     for (title, names) in COMMAND_GROUPS {
         groups += &format!("{heading}{title}:{heading:#}\n");
@@ -228,7 +228,8 @@ fn exit_with_error(mut error: clap::Error, registry: &Registry) -> ! {
         Some(ContextValue::String(text)) => text.as_str(),
         _ => "",
     };
-    let (flag, value) = (text(ContextKind::InvalidArg), text(ContextKind::InvalidValue));
+    let flag = text(ContextKind::InvalidArg);
+    let value = text(ContextKind::InvalidValue);
     let matches_flag = |(command, mistaken_flag, _): &&(&str, &str, &str)| {
         invoked.get_name() == *command && flag == *mistaken_flag
     };

@@ -16,7 +16,8 @@ pub fn catch_internal_errors(out: Console, command: impl FnOnce() -> Exit) -> Ex
     catch_unwind(AssertUnwindSafe(command)).unwrap_or_else(|payload| {
         let outside_any_run = Moment { at: SimTime::ZERO, event: 0 };
         let panic = ProtocolPanic::from_payload(payload.as_ref(), outside_any_run);
-        let (text, location) = (panic.message, panic.location.unwrap_or_default());
+        let text = panic.message;
+        let location = panic.location.unwrap_or_default();
         out.eprintln(format_args!("internal error: {text} ({location})"));
         out.eprintln(
             "This is a bug in Stormglass. Please report it with the command and the scenario file.",

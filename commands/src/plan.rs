@@ -108,9 +108,11 @@ pub fn plan_runs_in_ci(
     ci: &CiArgs,
 ) -> Result<(Sources, Vec<PlannedRun>), Error> {
     let mut sources = format::library_sources(registry);
-    let (mut planned, mut errors) = (Vec::new(), Vec::new());
+    let mut planned = Vec::new();
+    let mut errors = Vec::new();
     let overrides = register_overrides(&mut sources, override_args);
-    let (mut reported, mut needs_consent) = (Vec::new(), None);
+    let mut reported = Vec::new();
+    let mut needs_consent = None;
     for ScenarioFile { path, trust, .. } in files {
         let text = match files::read_scenario(registry, path) {
             Ok(text) => text,

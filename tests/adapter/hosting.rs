@@ -136,7 +136,8 @@ fn probe(case: &str, nodes: u32, fields: &str) -> Run {
 /// Returns the reports of a run, each after its time in milliseconds.
 fn reports(run: &Run) -> Vec<String> {
     let shorten = |line: String| {
-        let (time, text) = (line.split('.').next().unwrap(), line.split('"').nth(1).unwrap());
+        let time = line.split('.').next().unwrap();
+        let text = line.split('"').nth(1).unwrap();
         format!("{time} {text}")
     };
     lines(run, "deliver").into_iter().map(shorten).collect()

@@ -106,7 +106,8 @@ impl Acceptor {
                 Message::Promise(ballot, self.vote.clone())
             }
             Message::Accept(ballot, value) if ballot >= self.promised => {
-                (self.promised, self.vote) = (ballot, Some((ballot, value)));
+                self.promised = ballot;
+                self.vote = Some((ballot, value));
                 Message::Accepted(ballot)
             }
             _ => return,

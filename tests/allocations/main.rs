@@ -62,7 +62,8 @@ impl Protocol for PingPong {
 /// Returns the number of allocations and received messages in a run of `rounds` rounds.
 fn count_allocations(rounds: u32) -> (usize, u64) {
     let mut setup = Setup::new(16, 1);
-    let (min, max) = (SimDuration::from_millis(1), SimDuration::from_millis(9));
+    let min = SimDuration::from_millis(1);
+    let max = SimDuration::from_millis(9);
     setup.network.default_channel.latency =
         Delay::Uniform { min, max }.sampler().expect("the delay distribution should be valid");
     setup.limits.max_time = SimDuration::from_secs(1_000_000);
@@ -181,7 +182,8 @@ fn peak_memory(events: u64) -> [isize; 2] {
 #[test]
 fn trace_memory_is_independent_of_length() {
     let _guard = MEASUREMENT_LOCK.lock();
-    let (short, long) = (peak_memory(200_000), peak_memory(400_000));
+    let short = peak_memory(200_000);
+    let long = peak_memory(400_000);
     // The longer trace needs slightly more memory, because the numbers in its strings have one more digit.
     let is_similar = |short: isize, long: isize| long <= short + short / 10;
     assert!(

@@ -139,7 +139,8 @@ fn executes_effects_in_order() {
 #[test]
 fn arming_a_pending_timer_again_replaces_it() {
     let mut sim = scripted_sim(Setup::new(1, 0));
-    let (a, b) = (Step::Arm('a', SimDuration::from_millis(2)), Step::Arm('b', MS));
+    let a = Step::Arm('a', SimDuration::from_millis(2));
+    let b = Step::Arm('b', MS);
     schedule_script(&mut sim, SimDuration::ZERO, 0, &[Step::Arm('a', MS), a, b, Step::Disarm('b')]);
     assert_eq!(
         run_and_trace_lines(&mut sim),

@@ -125,7 +125,8 @@ fn operation_cost_matches_formula(max_nodes: u64) {
     let variants = protocol_variants();
     assert!(variants.len() >= 3, "at least three protocols should declare an exact cost");
     for variant in &variants {
-        let (name, cost) = (variant.protocol_text(), variant.cost);
+        let name = variant.protocol_text();
+        let cost = variant.cost;
         for n in 2..=max_nodes {
             let expected = (
                 variant.evaluate_formula(n, cost.to_others),
@@ -208,14 +209,16 @@ fn gossip_cost_matches_fanout() {
 fn agreement_cost_matches_formula(max_nodes: u64) {
     // The session timeout is long enough that the consumer sends no other messages during the run.
     const LOG: &str = "PartitionedLog(session: \"1h\")";
-    let (all, one) = ("at: \"1ms\", node: All", "at: \"1ms\", node: 1");
+    let all = "at: \"1ms\", node: All";
+    let one = "at: \"1ms\", node: 1";
     let reads = "(at: \"3s\", node: 0, do: Read)";
     let writes = format!("({one}, do: Write(\"hello\"))");
     let commits = format!("({all}, do: Propose(Commit))");
-    let (ben_or, both) = (format!("({all}, do: Propose(One))"), format!("{writes}, {reads}"));
+    let ben_or = format!("({all}, do: Propose(One))");
+    let both = format!("{writes}, {reads}");
     let appends = "(at: \"1ms\", node: 0, do: Append(\"hello\"))".to_owned();
-    let (publish, publish_all) =
-        ("(at: \"1ms\", node: 2, do: Publish)".to_owned(), format!("({all}, do: Publish)"));
+    let publish = "(at: \"1ms\", node: 2, do: Publish)".to_owned();
+    let publish_all = format!("({all}, do: Publish)");
     // Each entry holds a protocol, a workload, the message count, and the number of communication steps until the last
     // node has its result. A step count of 0 is not checked.
     let costs = [
@@ -276,7 +279,8 @@ fn messaging_cost_matches_formula() {
         |count: u64| format!("(at: \"1ms\", node: 1..={count}, do: Subscribe(\"a\")), ");
     let mut costs = Vec::new();
     for size in 1..=4 {
-        let (topics, event) = (subscribe(size), "Publish(\"a\")");
+        let topics = subscribe(size);
+        let event = "Publish(\"a\")";
         costs.push(("Topics".to_owned(), topics, event, 2 + 2 * size, ""));
         let saga = format!("Saga(services: {size})");
         costs.push((saga, String::new(), "Begin", 2 * size, ""));
@@ -304,7 +308,8 @@ fn group_cost_matches_formula() {
             |mode| format!("(at: \"9s\", node: 0, do: {mode}(payload: \"a\", group: \"g\"))");
         let bully_then = |mode| format!("{}, {}", elect("0"), send(mode));
         let crash = format!("Crash(node: {}, at: \"0ms\")", n - 1);
-        let (bully, worst_ring) = ("election: Bully", "election: ChangRoberts(order: Descending)");
+        let bully = "election: Bully";
+        let worst_ring = "election: ChangRoberts(order: Descending)";
         let costs = [
             ("", send("Multicast"), "", 2),
             ("", send("Anycast"), "", 1),
@@ -351,10 +356,9 @@ fn page_fault_cost_matches_formula() {
 /// no node needs it.
 #[test]
 fn mutex_entry_cost_matches_formula() {
-    let (entry, repeated_entries) = (
-        "workload: [(at: \"1ms\", node: 1, do: Enter)]",
-        "workload: [(every: \"2s\", at: \"1ms\", until: \"9s\", node: 2, do: Enter)]",
-    );
+    let entry = "workload: [(at: \"1ms\", node: 1, do: Enter)]";
+    let repeated_entries =
+        "workload: [(every: \"2s\", at: \"1ms\", until: \"9s\", node: 2, do: Enter)]";
     for root in 2..=5 {
         let n = root * root;
         let fields = |workload| format!("protocol: Maekawa, links: Assumed(Fifo), {workload}");

@@ -87,13 +87,12 @@ fn message_outcomes(
 /// Removing a fault does not change the loss, duplication or delay of any message that is sent in both runs.
 #[test]
 fn removing_a_fault_changes_no_other_draw() {
-    let (mut compared, mut same_content) = (0, 0);
+    let mut compared = 0;
+    let mut same_content = 0;
     for seed in 0..100 {
         let crash = |node, trigger, number| Fault::crash(number, NodeId(node), trigger);
-        let (by_time, by_sends) = (
-            Trigger::At(SimDuration::from_millis(2 + seed % 5)),
-            Trigger::AfterSends(NodeId(3), seed % 7),
-        );
+        let by_time = Trigger::At(SimDuration::from_millis(2 + seed % 5));
+        let by_sends = Trigger::AfterSends(NodeId(3), seed % 7);
         let two_crashes =
             message_outcomes(seed, &[crash(3, by_sends.clone(), 0), crash(5, by_time, 1)]);
         let one_crash = message_outcomes(seed, &[crash(3, by_sends, 0)]);

@@ -43,7 +43,9 @@ fn operation(scenario: &Scenario) -> Option<String> {
 
 /// Adds entries that make every kind of random draw and end at `t`, because few library scenarios have any.
 fn with_random_entries(tested: &LibraryRun, t: u64) -> Option<Scenario> {
-    let (scenario, half, mean) = (&tested.scenario, t / 2, t / 3);
+    let scenario = &tested.scenario;
+    let half = t / 2;
+    let mean = t / 3;
     let faults = format!(
         r#"Pause(node: Random(count: 1), at: Uniform("0s", "{half}ns"), until: "{t}ns"),
         Isolate(node: Random(count: 1), at: "{half}ns", until: "{t}ns"),
@@ -105,7 +107,8 @@ fn edits(scenario: &Scenario, t: u64) -> Vec<(u64, String)> {
 }
 
 fn an_edit_changes_no_earlier_event(max_events: u64) {
-    let (mut compared, mut failures) = (0, Vec::new());
+    let mut compared = 0;
+    let mut failures = Vec::new();
     for tested in library_runs(max_events) {
         let t = (tested.run.metrics.virtual_time_ns / 3).max(1_000);
         // `Chaos` samples its faults from a run of the whole scenario.

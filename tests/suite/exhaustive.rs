@@ -131,14 +131,14 @@ fn simulation(protocol: u64, mut setup: Setup) -> Sim<'static, Generated> {
 
 /// Returns a setup with random latencies, losses, duplicates and one crash.
 fn random_setup(seed: u64) -> Setup {
-    let (mut setup, ms) = (Setup::new(NODES, seed), SimDuration::from_millis);
-    let (channel, p) = (
-        &mut setup.network.default_channel,
-        Probability::ratio(1, 8).expect("the value should be valid"),
-    );
+    let mut setup = Setup::new(NODES, seed);
+    let ms = SimDuration::from_millis;
+    let channel = &mut setup.network.default_channel;
+    let p = Probability::ratio(1, 8).expect("the value should be valid");
     channel.latency =
         Delay::Uniform { min: ms(0), max: ms(6) }.sampler().expect("the value should be valid");
-    (channel.loss, channel.duplicate) = (Loss::Bernoulli(p), p);
+    channel.loss = Loss::Bernoulli(p);
+    channel.duplicate = p;
     let draws = DrawKey::new(seed, Purpose::Fault).at(0, 0);
     let node =
         NodeId(u32::try_from(draws.below(0, NODES.into())).expect("the value should be valid"));

@@ -351,9 +351,11 @@ fn exhausted_budget_is_reported() {
 in_both_tiers!(cited_causes_are_sufficient_and_not_redundant, 150, u64::MAX);
 
 fn cited_causes_are_sufficient_and_not_redundant(max_events: u64) {
-    let (mut checked, mut edited) = (0, 0);
+    let mut checked = 0;
+    let mut edited = 0;
     for tested in library_runs(max_events).filter(|it| !it.scenario.expect_violation.is_empty()) {
-        let (scenario, name) = (&tested.scenario, &tested.scenario.name);
+        let scenario = &tested.scenario;
+        let name = &tested.scenario.name;
         let explained = run(scenario, RunOptions::default());
         for (index, result) in
             explained.assertions.iter().enumerate().filter(|it| it.1.is_violation())
@@ -417,7 +419,8 @@ fn a_missed_quorum_is_explained_by_a_withheld_message() {
 fn every_write_output_and_send_up_to_the_violation_has_a_row() {
     let mut checked = 0;
     for tested in library_runs(400).filter(|it| !it.scenario.expect_violation.is_empty()) {
-        let (scenario, name) = (&tested.scenario, &tested.scenario.name);
+        let scenario = &tested.scenario;
+        let name = &tested.scenario.name;
         let explained = run(scenario, RunOptions::default());
         let trace = evaluate(scenario, RunOptions { record_all: true, ..RunOptions::default() })
             .trace

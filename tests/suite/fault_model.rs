@@ -153,7 +153,8 @@ fn a_missing_write_disables_no_fault() {
 /// Counts the nodes that are down or recovering in the trace of each run.
 #[test]
 fn recovering_nodes_count_as_faulty() {
-    let (registry, sources) = (Registry::new().with::<SlowRecovery>(), Sources::new());
+    let registry = Registry::new().with::<SlowRecovery>();
+    let sources = Sources::new();
     for (nodes, tolerated) in [(3, 1), (5, 2)] {
         let scenario = slow_recovery(&registry, &format!("nodes: {nodes}, protocol: SlowRecovery"));
         let chaos = default_chaos(&scenario);
@@ -163,7 +164,8 @@ fn recovering_nodes_count_as_faulty() {
             chaos: Some(&chaos),
             requested: &[],
         };
-        let (mut fingerprints, mut most) = (BTreeMap::new(), 0);
+        let mut fingerprints = BTreeMap::new();
+        let mut most = 0;
         search.run(SearchSeeds::unsharded(1, 60), 1, &never_cancel, &mut |trial| {
             fingerprints.insert(trial.seed, trial.fingerprint);
             never_cancel()

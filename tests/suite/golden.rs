@@ -134,7 +134,8 @@ pub fn all_files() -> Vec<PathBuf> {
 fn fingerprint_table<'a>(runs: impl IntoIterator<Item = &'a LibraryRun>) -> String {
     let mut table = format!("{:56} {:>8}  fingerprint\n", "scenario", "events");
     for LibraryRun { scenario, run, is_prefix, .. } in runs {
-        let (title, fingerprint) = (&scenario.name, format_fingerprint(run.fingerprint));
+        let title = &scenario.name;
+        let fingerprint = format_fingerprint(run.fingerprint);
         let note = if *is_prefix { "  (prefix)" } else { "" };
         table += &format!("{title:56} {:8}  {fingerprint}{note}\n", run.metrics.events);
     }

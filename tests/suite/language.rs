@@ -40,7 +40,8 @@ fn embed(path: &str, value: &str) -> String {
 /// Each argument has a different invalid value, so its error shows which parameter received it.
 #[test]
 fn every_constructor_takes_positional_arguments_before_named_ones() {
-    let (all, mut checked) = (declarations(), 0);
+    let all = declarations();
+    let mut checked = 0;
     for (field, option) in all.iter().flat_map(|it| it.options.iter().map(move |name| (it, name))) {
         let mut parameters = children(&all, &format!("{}.{option}", field.path));
         // This entry lists the operations of a protocol.
@@ -244,7 +245,8 @@ fn a_run_that_reaches_the_memory_limit_reports_no_steps() {
 #[test]
 fn a_root_of_a_perfect_power_is_exact() {
     for base in 2..20_u64 {
-        let (square, cube) = (base.pow(2), base.pow(3));
+        let square = base.pow(2);
+        let cube = base.pow(3);
         let errors =
             format!("abs(floor({cube}^(1/3)) - {base}) + abs(ceil({square}^1.5) - {cube})");
         let run = run("nodes: 1, protocol: PushGossip", &format!("messages == {errors}"));

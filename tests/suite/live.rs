@@ -78,7 +78,9 @@ fn differences(
     let mut mismatches = Vec::new();
     let mut compared = 0;
     for tested in library_runs(max_events) {
-        let (title, scenario, simulated) = (&tested.scenario.name, &tested.scenario, &tested.run);
+        let title = &tested.scenario.name;
+        let scenario = &tested.scenario;
+        let simulated = &tested.run;
         let limitations = real_time_limitations(scenario, is_split);
         let invariants = scenario.protocol.entry.invariants.clone();
         // Ignore limitations that concern real links or state invariants.
@@ -100,10 +102,12 @@ fn differences(
         let mut real_counters = run.metrics.counters.clone();
         let mut simulated_counters = simulated.metrics.counters.clone();
         // Ignore `peak_pending`, because in real-time mode the engine does not hold the messages in flight.
-        (real_counters.peak_pending, simulated_counters.peak_pending) = (0, 0);
+        real_counters.peak_pending = 0;
+        simulated_counters.peak_pending = 0;
         if is_split && run.stop_reason == StopReason::Time {
             // Ignore `to_crashed`, because messages to a crashed process may still be in flight and not counted yet.
-            (real_counters.to_crashed, simulated_counters.to_crashed) = (0, 0);
+            real_counters.to_crashed = 0;
+            simulated_counters.to_crashed = 0;
         }
         let is_observable = |subject: &String| !is_split || !invariants.contains(&subject.as_str());
         let statuses = |run: &Run| -> Vec<AssertionStatus> {

@@ -177,7 +177,8 @@ fn churn_continues_in_later_incarnation() {
         stop: (at: "6s", when: Never)"#,
     );
     let scenario = scenario.expect("the scenario should be valid");
-    let (node, at) = (NodeId(2), |ms| SimTime::ZERO.after(SimDuration::from_millis(ms)));
+    let node = NodeId(2);
+    let at = |ms| SimTime::ZERO.after(SimDuration::from_millis(ms));
     let part = InstanceConfig {
         local_nodes: [node].into(),
         start_time: at(1_500),
@@ -205,7 +206,8 @@ fn joining_nodes_use_no_state_before_they_join() {
         let scenario = scenario.expect("the scenario should be valid");
         run::run(&scenario, RunOptions::default()).state_bytes
     };
-    let (without_fault, with_fault) = (state(""), state(r#"Join(node: 100..=499, at: "1500ms")"#));
+    let without_fault = state("");
+    let with_fault = state(r#"Join(node: 100..=499, at: "1500ms")"#);
     assert!(
         with_fault < 2 * without_fault,
         "state grew from {without_fault} to {with_fault} bytes"

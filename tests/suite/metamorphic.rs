@@ -52,7 +52,8 @@ fn times_fired(scenario: &Scenario, run: &Run) -> u64 {
 }
 
 fn assert_unfired_faults_change_no_verdict(max_events: u64) {
-    let (mut compared, mut failures) = (0, Vec::new());
+    let mut compared = 0;
+    let mut failures = Vec::new();
     for tested in library_runs(max_events) {
         let late_time_ns = tested.scenario.stop.at.as_nanos() / 8 * 7 + 17;
         for fault in [
@@ -79,7 +80,8 @@ fn assert_unfired_faults_change_no_verdict(max_events: u64) {
 }
 
 fn assert_omissions_match_one_way_partitions(max_events: u64) {
-    let (mut compared, mut failures) = (0, Vec::new());
+    let mut compared = 0;
+    let mut failures = Vec::new();
     for tested in library_runs(max_events) {
         let duration = tested.run.metrics.virtual_time_ns;
         let window = format!(r#"at: "{}ns", for: "{}ns""#, duration / 16, duration / 4 + 1);
@@ -96,7 +98,8 @@ fn assert_omissions_match_one_way_partitions(max_events: u64) {
         if partition.links.is_assumed() {
             continue;
         }
-        let (omitted, dropped) = (run_unexplained(&omission), run_unexplained(&partition));
+        let omitted = run_unexplained(&omission);
+        let dropped = run_unexplained(&partition);
         let fired = times_fired(&omission, &omitted);
         if fired > 0 && fired == times_fired(&partition, &dropped) {
             compared += 1;
@@ -119,7 +122,8 @@ fn assert_omissions_match_one_way_partitions(max_events: u64) {
 }
 
 fn assert_longer_deadlines_add_no_violation(max_events: u64) {
-    let (mut compared, mut failures) = (0, Vec::new());
+    let mut compared = 0;
+    let mut failures = Vec::new();
     for tested in library_runs(max_events) {
         let scenario = with_faults(&tested.file, &tested.scenario, &[]);
         let mut scenario = scenario.expect("the resolved scenario should be valid");
@@ -170,7 +174,8 @@ fn metamorphic_relations_hold_for_long_runs() {
 in_both_tiers!(equal_payloads_hide_no_violation, super::SHORT_RUN_EVENTS, 100_000);
 
 fn equal_payloads_hide_no_violation(max_events: u64) {
-    let (mut compared, mut failures) = (0, Vec::new());
+    let mut compared = 0;
+    let mut failures = Vec::new();
     for tested in library_runs(max_events).filter(|it| !it.scenario.expect_violation.is_empty()) {
         let mut scenario = with_faults(&tested.file, &tested.scenario, &[])
             .expect("the resolved scenario should be valid");
@@ -206,7 +211,8 @@ fn equal_payloads_hide_no_violation(max_events: u64) {
 in_both_tiers!(no_checker_orders_events_by_skewed_clocks, super::SHORT_RUN_EVENTS, 100_000);
 
 fn no_checker_orders_events_by_skewed_clocks(max_events: u64) {
-    let (mut compared, mut failures) = (0, Vec::new());
+    let mut compared = 0;
+    let mut failures = Vec::new();
     for tested in library_runs(max_events) {
         let Some(scenario) =
             with_faults(&tested.file, &tested.scenario, &[r#"Skew(node: 0, by: "1h")"#])
@@ -233,7 +239,8 @@ in_both_tiers!(explore_passes_nothing_that_a_run_refutes, 30, u64::MAX);
 fn explore_passes_nothing_that_a_run_refutes(max_events: u64) {
     let mut compared = 0;
     for tested in library_runs(max_events).filter(|it| !it.scenario.expect_violation.is_empty()) {
-        let (scenario, path) = (&tested.scenario, tested.file.display().to_string());
+        let scenario = &tested.scenario;
+        let path = tested.file.display().to_string();
         let loader = ScenarioLoader {
             sources: &Sources::new(),
             path: &path,

@@ -89,8 +89,10 @@ fn routed_latencies_agree_with_floyd_warshall() {
             "seed: {seed}, nodes: {N}, topology: {topology}, routing: ShortestPath, protocol: BestEffortMulticast,
             links: Assumed(Reliable), {MULTICAST}"
         );
-        let (graph, draws) = (scenario(&base).overlay, DrawKey::new(seed, Purpose::Delay));
-        let (mut distance, mut between) = ([[u64::MAX / 2; N]; N], Vec::new());
+        let graph = scenario(&base).overlay;
+        let draws = DrawKey::new(seed, Purpose::Delay);
+        let mut distance = [[u64::MAX / 2; N]; N];
+        let mut between = Vec::new();
         for from in (0..graph.nodes()).map(NodeId) {
             for to in graph.neighbors(from) {
                 // The two directions of an edge differ, and some edges take no time.
@@ -118,7 +120,8 @@ fn each_edge_of_a_path_loses_messages_independently() {
         r#"nodes: 5, topology: Line, routing: ShortestPath, network: (loss: 0.2), protocol: BestEffortMulticast,
         links: Weaker(FairLoss), workload: [(every: "1ms", count: 500, node: 0, do: Multicast("m"))]"#,
     );
-    let (arrivals, mut p) = (arrivals(&run), 1.0);
+    let arrivals = arrivals(&run);
+    let mut p = 1.0;
     for node in 1..5 {
         p *= 0.8;
         let count = arrivals.iter().filter(|(to, _)| *to == node).count() as f64;
@@ -130,7 +133,8 @@ fn each_edge_of_a_path_loses_messages_independently() {
 /// At 8 kbit/s, a byte takes 1 ms. The latency is 1 ms.
 #[test]
 fn fan_out_and_incast_take_one_transmission_time_per_message() {
-    let (uplink, downlink) = (r#"uplink: "8kbit/s""#, r#"downlink: "8kbit/s""#);
+    let uplink = r#"uplink: "8kbit/s""#;
+    let downlink = r#"downlink: "8kbit/s""#;
     let both = format!("{uplink}, {downlink}");
     let slow_channel = format!(r#"{uplink}, bandwidth: "800bit/s""#);
     for nodes in 2..9 {
@@ -366,7 +370,8 @@ fn loss_applies_to_each_datagram_that_the_udp_runtime_sends() {
         encoder.push(&message, |_| datagrams += 1).unwrap();
         encoder.flush(|_| datagrams += 1);
         let p = (0..datagrams).fold(1.0, |p, _| p * 0.8);
-        let (mean, variance) = (f64::from(COUNT) * p, f64::from(COUNT) * p * (1.0 - p));
+        let mean = f64::from(COUNT) * p;
+        let variance = f64::from(COUNT) * p * (1.0 - p);
         for loss in [
             "network: (loss: 0.2)",
             "network: (loss: 0.2, fifo: true)",

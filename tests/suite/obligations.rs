@@ -71,7 +71,8 @@ impl<G: Guarantees> Harness<G> {
 
     /// Returns the result for a run that ended at `at`, with a bound of 10 ms.
     fn result_at(&mut self, at: u64, quiescent: bool, complete: bool) -> &'static str {
-        let (within, idle_since) = (SimDuration::from_millis(10), quiescent.then_some(ms(at)));
+        let within = SimDuration::from_millis(10);
+        let idle_since = quiescent.then_some(ms(at));
         let end =
             RunEnd { at: ms(at), complete, idle_since, within, disruptions: Disruptions::new() };
         match self.property.finish(&end) {

@@ -120,8 +120,9 @@ fn a_closed_loop_never_exceeds_its_clients() {
             r#"seed: {seed}, {system}, workload: [{entry}, {entry}], network: (latency: Uniform(min: "1ms", max: "9ms"), loss: 0.1, duplicate: 0.3)"#
         );
         let history = history(&fields);
-        let (client, mut requests, mut completed) =
-            (history.iter().find(|it| it.0).unwrap().1, 0, BTreeSet::new());
+        let client = history.iter().find(|it| it.0).unwrap().1;
+        let mut requests = 0;
+        let mut completed = BTreeSet::new();
         for (is_request, _, text) in history.iter().filter(|it| it.1 == client) {
             requests += usize::from(*is_request);
             if !is_request {

@@ -68,7 +68,8 @@ fn states_are_captured_after_each_event() {
 /// A playback formats only the layers that have changed, and `inspect` formats the whole state.
 #[test]
 fn captured_states_equal_the_states_of_a_rerun() {
-    let (mut protocols, mut compared) = (BTreeSet::new(), 0);
+    let mut protocols = BTreeSet::new();
+    let mut compared = 0;
     let runs = crate::golden::library_runs(500);
     for run in runs.filter(|it| protocols.insert(it.scenario.protocol.entry.info.name)) {
         let Playback { trace, states, .. } = playback(&run.scenario, Some(500)).unwrap();

@@ -92,7 +92,8 @@ impl SearchTarget {
 #[expect(clippy::print_stdout, reason = "the printed list is the result of this test")]
 #[ignore = "slow: thousands of runs"]
 fn search_rediscovers_expected_violations() {
-    let (mut all, mut found) = (0, 0);
+    let mut all = 0;
+    let mut found = 0;
     for file in all_files() {
         let path = file.display().to_string();
         let text = std::fs::read_to_string(&file).expect("the scenario file should be readable");

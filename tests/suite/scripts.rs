@@ -85,8 +85,9 @@ fn act_at_random(
     seed: u64,
     operation: &str,
 ) -> Result<Vec<&'static str>, ScriptError> {
-    let (mut rng, mut open, mut injected) =
-        (ChaCha8Rng::seed_from_u64(seed), Vec::new(), Vec::new());
+    let mut rng = ChaCha8Rng::seed_from_u64(seed);
+    let mut open = Vec::new();
+    let mut injected = Vec::new();
     for _ in 0..30 {
         session.run_until(
             session.now().after(ms([0, 0, 0, 1, 2, 10, 50, 70][rng.random_range(0..8)])),
@@ -126,7 +127,8 @@ fn act_at_random(
 }
 
 fn a_recording_repeats_the_scripted_run(seeds: u64) {
-    let (registry, sources) = (builtin_registry(), Sources::new());
+    let registry = builtin_registry();
+    let sources = Sources::new();
     let loader = ScenarioLoader {
         sources: &sources,
         path: "s.ron",

@@ -51,7 +51,8 @@ fn search_multicast(
         chaos: Some(&chaos),
         requested: &[],
     };
-    let (mut first, mut failure_count) = (None, 0);
+    let mut first = None;
+    let mut failure_count = 0;
     search.run(SearchSeeds::unsharded(1, 200), jobs, &never_cancel, &mut |trial| {
         failure_count += u64::from(!trial.failures.is_empty());
         let first_failure = trial.failures.into_iter().next();
@@ -80,7 +81,8 @@ fn crashes_violate_agreement_only_in_best_effort_multicast() {
 
 /// Returns how many of 300 runs fail under faults from `family`. `faulty` overrides the maximum number of faulty nodes.
 fn count_failures(text: &str, family: FaultFamily, faulty: Option<u32>) -> usize {
-    let (sources, scenario) = (Sources::new(), scenario(text));
+    let sources = Sources::new();
+    let scenario = scenario(text);
     let chaos = Chaos::for_families(&scenario, &[family], faulty);
     let search = Search {
         loader: scenario_loader(&sources, builtin_registry().entries()),
@@ -196,7 +198,8 @@ fn shrinking_removes_messages_that_only_reset_timers() {
 
 /// Returns the minimized scenario for the first failure of a scenario.
 fn shrink_first_failure(text: &str) -> Scenario {
-    let (sources, original) = (Sources::new(), scenario(text));
+    let sources = Sources::new();
+    let original = scenario(text);
     let loader = scenario_loader(&sources, builtin_registry().entries());
     let failures = Failure::from_run(&run(&original, RunOptions::default()));
     let failure = failures.first().expect("the scenario should fail");
@@ -301,7 +304,8 @@ fn liveness_violation_shrinks_to_short_run() {
         failures.first().expect("the command should be lost because no leader is elected");
     let shrunk = shrink(loader, &original, failure, ShrinkOptions::default(), &never_cancel);
     let minimized = scenario(&shrunk.text());
-    let (original_ns, minimized_ns) = (original.stop.at.as_nanos(), minimized.stop.at.as_nanos());
+    let original_ns = original.stop.at.as_nanos();
+    let minimized_ns = minimized.stop.at.as_nanos();
     assert!(8 * minimized_ns < original_ns, "{}", shrunk.text());
 }
 
@@ -426,13 +430,12 @@ fn chaos_counts_the_faulty_nodes_of_the_scenario() {
 
 /// Returns the minimized scenario of each failing run among `runs`.
 fn minimized_failures(text: &str, families: &[FaultFamily], runs: u64) -> Vec<Scenario> {
-    let (sources, base) = (Sources::new(), scenario(text));
-    let (loader, chaos) = (
-        scenario_loader(&sources, builtin_registry().entries()),
-        Chaos::for_families(&base, families, None),
-    );
-    let (search, mut failures) =
-        (Search { loader, scenario: &base, chaos: Some(&chaos), requested: &[] }, Vec::new());
+    let sources = Sources::new();
+    let base = scenario(text);
+    let loader = scenario_loader(&sources, builtin_registry().entries());
+    let chaos = Chaos::for_families(&base, families, None);
+    let search = Search { loader, scenario: &base, chaos: Some(&chaos), requested: &[] };
+    let mut failures = Vec::new();
     search.run(SearchSeeds::unsharded(1, runs), 2, &never_cancel, &mut |trial| {
         failures.extend(trial.failures.into_iter().next().map(|it| (trial.seed, it)));
         never_cancel()

@@ -75,7 +75,9 @@ fn requests_are_immediate_and_indications_are_queued() {
     harness.request(7);
     assert_eq!(harness.layer.upper.0, ["request 7", "forwarded 7", "indication 7"]);
     assert_eq!(harness.layer.lower.0, ["request 7", "forwarded 7"]);
-    let (millisecond, upper, lower) = (SimDuration::from_millis(1), Either::Left, Either::Right);
+    let millisecond = SimDuration::from_millis(1);
+    let upper = Either::Left;
+    let lower = Either::Right;
     // Both layers share one effect list. The lower layer's effects appear at the point where the upper layer made its
     // request.
     let effects: [Effect<TwoLayers>; 6] = [

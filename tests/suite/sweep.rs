@@ -275,7 +275,8 @@ fn theoretical_values_appear_beside_measurements() {
     // n = 3, 3, 4, 4, 5, because the condition excludes n = 5 without loss.
     let all_present = |numbers: [f64; 5]| numbers.map(Some).to_vec();
     assert_eq!(column("theory_bytes"), all_present([30.0, 30.0, 40.0, 40.0, 50.0]));
-    let (half, quarter) = (Some(0.5), Some(0.25));
+    let half = Some(0.5);
+    let quarter = Some(0.25);
     assert_eq!(column("theory_residue"), [half, half, None, None, quarter]);
     assert_eq!(column("theory_messages"), all_present([2.0, 2.0, 3.0, 3.0, 4.0]));
     // The metric is measured although no assertion uses it.

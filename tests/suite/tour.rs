@@ -71,8 +71,8 @@ fn layering_tutorial_quotes_its_template() {
             .expect("the file should be readable")
             .replace("\r\n", "\n")
     };
-    let (page, template) =
-        (read("docs/tutorial-layers.md"), read("commands/template/ports/consensus/lib.rs"));
+    let page = read("docs/tutorial-layers.md");
+    let template = read("commands/template/ports/consensus/lib.rs");
     for block in page.split("```rust\n").skip(1).filter_map(|it| it.split("```").next()) {
         assert!(template.contains(block), "the template lacks:\n{block}");
     }
@@ -90,7 +90,8 @@ fn guide_matches_hosting_example() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
     let read =
         |file: &str| fs::read_to_string(root.join(file)).expect("the file should be readable");
-    let (page, example) = (read("docs/udp.md"), read("udp/runtime/examples/hello.rs"));
+    let page = read("docs/udp.md");
+    let example = read("udp/runtime/examples/hello.rs");
     let strip_indentation =
         |text: &str| -> String { text.lines().map(|line| line.trim().to_owned() + "\n").collect() };
     let page = page.replace("\r\n", "\n");

@@ -274,7 +274,8 @@ fn ratios_and_latencies(system: &str) -> Vec<(String, &'static str)> {
 /// The bounds are the values of a long run, so that even a small difference changes a result.
 #[test]
 fn raising_the_stop_time_never_changes_a_decided_window() {
-    let (mut decided, mut changed) = (0, Vec::new());
+    let mut decided = 0;
+    let mut changed = Vec::new();
     for system in loaded_systems() {
         let run = |expect: &[String], stop: &str| {
             let text =
@@ -382,7 +383,8 @@ fn a_blocked_client_is_reported() {
 
 #[test]
 fn sweep_of_one_point_agrees_with_run() {
-    let (mut statuses, mut different) = (std::collections::BTreeSet::new(), Vec::new());
+    let mut statuses = std::collections::BTreeSet::new();
+    let mut different = Vec::new();
     for system in loaded_systems().iter().step_by(5) {
         for (fault, when) in
             [("", "Never"), ("", "Quiescent"), (r#"Crash(node: 1, at: "200ms")"#, "Never")]
@@ -396,7 +398,8 @@ fn sweep_of_one_point_agrees_with_run() {
             });
             let (of_run, of_sweep): (Vec<_>, Vec<_>) = bounds.unzip();
             let system = format!(r#"{system}, stop: (at: "400ms", when: {when})"#);
-            let (mut sources, registry) = (Sources::new(), builtin_registry().entries());
+            let mut sources = Sources::new();
+            let registry = builtin_registry().entries();
             let file = sources.add("a.ron", format!(r#"({system}, params: {{"k": 1}}, sweep: (vary: {{"k": [1]}}, seeds: 1, expect: {of_sweep:?}))"#));
             let plan =
                 sweep::plan(&mut sources, file, &Overrides::default(), &[None], registry).unwrap();

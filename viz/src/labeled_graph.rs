@@ -66,7 +66,8 @@ impl Diagram<'_> {
             vertices.map(|(label, depth)| slot(2 * depth, Some(label), Vec::new())).collect();
         let mut paths = Vec::new();
         for (from, to, label) in &self.0.edges {
-            let (mut path, mut previous) = (vec![*from], *from);
+            let mut path = vec![*from];
+            let mut previous = *from;
             for column in 2 * depths[*from] + 1..2 * depths[*to] {
                 let label = (column + 1 == 2 * depths[*to]).then_some(label);
                 slots.push(slot(column, label, vec![previous]));
@@ -103,7 +104,8 @@ impl Diagram<'_> {
             let outline = corners(slot.center, (slot.size.0, size.1));
             painter.polygon(&outline, label_color(label), 0.1);
             painter.line(&[&outline[..], &outline[..2]].concat(), label_color(label), 1.5, &[]);
-            let (x, top) = (slot.center.0, slot.center.1 - size.1 / 2.0 + PADDING + FONT_SIZE);
+            let x = slot.center.0;
+            let top = slot.center.1 - size.1 / 2.0 + PADDING + FONT_SIZE;
             for (row, line) in label.lines.iter().enumerate() {
                 let (font_size, color) = match row {
                     0 => (NAME_FONT_SIZE, ColorRole::Text),
@@ -149,11 +151,13 @@ fn arrange(slots: &mut [Slot<'_>]) -> Coord {
             members.map(|(index, slot)| (barycenter(slot), index)).collect();
         members.sort_by(|a, b| a.0.total_cmp(&b.0));
         let width = members.iter().map(|(_, it)| slots[*it].size.0).fold(0.0, f64::max);
-        let (mut bottom, mut shift) = (f64::MIN, 0.0);
+        let mut bottom = f64::MIN;
+        let mut shift = 0.0;
         for (preferred, index) in &members {
             let slot = &mut slots[*index];
             let y = preferred.max(bottom + slot.size.1 / 2.0);
-            (slot.center, slot.size.0) = ((left + width / 2.0, y), width);
+            slot.center = (left + width / 2.0, y);
+            slot.size.0 = width;
             bottom = y + slot.size.1 / 2.0 + GAP / 2.0;
             shift += (y - preferred) / to_f64(members.len());
         }

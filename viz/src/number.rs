@@ -70,7 +70,8 @@ impl NumberFormat {
     /// Disables abbreviation, for an axis labeled with powers of ten.
     pub(crate) fn drop_suffix(&mut self) {
         if self.has_suffix() {
-            (self.divisor, self.suffix) = (1.0, "");
+            self.divisor = 1.0;
+            self.suffix = "";
         }
     }
 

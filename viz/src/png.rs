@@ -44,8 +44,8 @@ pub(crate) struct Canvas {
 
 impl Painter for Canvas {
     fn begin(&mut self, (width, height): Coord) {
-        (self.width, self.height) =
-            (ceil_to_u32(width * self.scale), ceil_to_u32(height * self.scale));
+        self.width = ceil_to_u32(width * self.scale);
+        self.height = ceil_to_u32(height * self.scale);
         self.pixels = vec![0; self.width as usize * self.height as usize * 3];
     }
 
@@ -69,13 +69,14 @@ impl Painter for Canvas {
             HPos::Center => font::width(text, size) / 2.0,
             HPos::Right => font::width(text, size),
         };
-        let (x, y) = ((position.0 - anchor_offset) * self.scale, position.1 * self.scale);
+        let x = (position.0 - anchor_offset) * self.scale;
+        let y = position.1 * self.scale;
         let color = self.theme.color(role);
         for glyph in font::outlines(text, size * self.scale, x, y) {
             let corner = glyph.px_bounds().min;
             glyph.draw(|x, y, fraction| {
-                let (x, y) =
-                    (f64::from(corner.x) + f64::from(x), f64::from(corner.y) + f64::from(y));
+                let x = f64::from(corner.x) + f64::from(x);
+                let y = f64::from(corner.y) + f64::from(y);
                 self.blend(x, y, color, f64::from(fraction).min(1.0));
             });
         }
@@ -85,16 +86,21 @@ impl Painter for Canvas {
 impl Canvas {
     /// Fills the union of the outlines, which must all have the same winding direction.
     fn fill(&mut self, outlines: &[Vec<Coord>], role: ColorRole, opacity: f64) {
-        let (mut left, mut top) = (f64::INFINITY, f64::INFINITY);
-        let (mut right, mut bottom) = (f64::NEG_INFINITY, f64::NEG_INFINITY);
+        let mut left = f64::INFINITY;
+        let mut top = f64::INFINITY;
+        let mut right = f64::NEG_INFINITY;
+        let mut bottom = f64::NEG_INFINITY;
         for (x, y) in outlines.iter().flatten() {
-            (left, right) = (left.min(*x), right.max(*x));
-            (top, bottom) = (top.min(*y), bottom.max(*y));
+            left = left.min(*x);
+            right = right.max(*x);
+            top = top.min(*y);
+            bottom = bottom.max(*y);
         }
         if left > right {
             return;
         }
-        let (left, top) = ((left * self.scale).floor(), (top * self.scale).floor());
+        let left = (left * self.scale).floor();
+        let top = (top * self.scale).floor();
         let width = ceil_to_u32(right * self.scale - left) + 2;
         let height = ceil_to_u32(bottom * self.scale - top) + 2;
         let mut rasterizer = Rasterizer::new(width as usize, height as usize);
@@ -117,7 +123,8 @@ impl Canvas {
         if fraction <= 0.0 || x < 0.0 || y < 0.0 {
             return;
         }
-        let (x, y) = (ceil_to_u32(x), ceil_to_u32(y));
+        let x = ceil_to_u32(x);
+        let y = ceil_to_u32(y);
         if x >= self.width || y >= self.height {
             return;
         }
@@ -125,7 +132,9 @@ impl Canvas {
         // Most pixels belong to the opaque background.
         if fraction == 1.0 {
             let pixels = self.pixels.as_mut_slice();
-            (pixels[start], pixels[start + 1], pixels[start + 2]) = (red, green, blue);
+            pixels[start] = red;
+            pixels[start + 1] = green;
+            pixels[start + 2] = blue;
             return;
         }
         for (old, new) in self.pixels[start..start + 3].iter_mut().zip([red, green, blue]) {
@@ -168,7 +177,8 @@ fn dashes(points: &[Coord], dash: &[f64]) -> Vec<Vec<Coord>> {
     let mut pen_is_down = true;
     let mut stroke = vec![points[0]];
     for pair in points.windows(2) {
-        let ((x, y), (to_x, to_y)) = (pair[0], pair[1]);
+        let (x, y) = pair[0];
+        let (to_x, to_y) = pair[1];
         let length = ((to_x - x) * (to_x - x) + (to_y - y) * (to_y - y)).sqrt();
         let mut distance = 0.0;
         while length - distance > dash_remaining {
@@ -196,10 +206,12 @@ fn dashes(points: &[Coord], dash: &[f64]) -> Vec<Vec<Coord>> {
 fn outlines(stroke: &[Coord], half: f64) -> Vec<Vec<Coord>> {
     let mut polygons = Vec::new();
     for pair in stroke.windows(2) {
-        let ((x, y), (to_x, to_y)) = (pair[0], pair[1]);
+        let (x, y) = pair[0];
+        let (to_x, to_y) = pair[1];
         let length = ((to_x - x) * (to_x - x) + (to_y - y) * (to_y - y)).sqrt();
         if length > 0.0 {
-            let (across_x, across_y) = ((y - to_y) / length * half, (to_x - x) / length * half);
+            let across_x = (y - to_y) / length * half;
+            let across_y = (to_x - x) / length * half;
             polygons.push(vec![
                 (x + across_x, y + across_y),
                 (x - across_x, y - across_y),

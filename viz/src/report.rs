@@ -67,7 +67,8 @@ pub fn render_html(
     runs: &[RunLinks],
 ) -> String {
     let title = escape(title);
-    let (light, dark) = (css_variables(Theme::Light), css_variables(Theme::Dark));
+    let light = css_variables(Theme::Light);
+    let dark = css_variables(Theme::Dark);
     let mut out = format!(
         "<!DOCTYPE html>\n<html lang=\"en\">\n<head>\n<meta charset=\"utf-8\">\n\
          <meta http-equiv=\"Content-Security-Policy\" content=\"default-src 'none'; style-src 'unsafe-inline'\">\n\

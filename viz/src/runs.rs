@@ -106,7 +106,8 @@ fn latency_samples(trace: &Trace) -> (Vec<f64>, usize) {
     let only_request = if is_only { first_request } else { None };
     // Maps each event to its originating request. Causes precede their effects, so one pass suffices.
     let mut roots: BTreeMap<u64, &TraceEvent> = BTreeMap::new();
-    let (mut samples, mut unmatched) = (Vec::new(), 0);
+    let mut samples = Vec::new();
+    let mut unmatched = 0;
     for event in &trace.events {
         let root = match event.kind {
             TraceEventKind::Request(..) => Some(event),

@@ -165,7 +165,8 @@ impl Layout<'_> {
         let Some((cause, _)) = self.positions.get(&event.cause) else {
             return;
         };
-        let (from, to) = (self.position(cause), self.position(event));
+        let from = self.position(cause);
+        let to = self.position(event);
         match event.kind {
             TraceEventKind::Recv { .. } => {
                 painter.line(&[from, to], BLUE, 1.5, &[]);
@@ -207,9 +208,11 @@ fn draw_cross(painter: &mut impl Painter, (x, y): Coord, size: f64) {
 
 /// Draws an arrowhead just before the marker at `to`.
 fn draw_arrowhead(painter: &mut impl Painter, from: Coord, to: Coord) {
-    let (dx, dy) = (to.0 - from.0, to.1 - from.1);
+    let dx = to.0 - from.0;
+    let dy = to.1 - from.1;
     let length = (dx * dx + dy * dy).sqrt().max(1.0);
-    let (dx, dy) = (dx / length, dy / length);
+    let dx = dx / length;
+    let dy = dy / length;
     let behind_tip = |distance: f64, lateral_offset: f64| {
         (to.0 - dx * distance - dy * lateral_offset, to.1 - dy * distance + dx * lateral_offset)
     };

@@ -96,7 +96,8 @@ pub(crate) struct Svg<'a> {
 
 impl Painter for Svg<'_> {
     fn begin(&mut self, (width, height): Coord) {
-        let (width, height) = (format_number(width), format_number(height));
+        let width = format_number(width);
+        let height = format_number(height);
         let _ = writeln!(
             self.out,
             " width=\"{width}\" height=\"{height}\" viewBox=\"0 0 {width} {height}\" \

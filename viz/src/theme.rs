@@ -176,12 +176,14 @@ impl Theme {
 fn cividis(level: u8) -> Rgb {
     let position = u16::from(level) * 16;
     let segment = (position / 255).min(15);
-    let (index, remainder) = (usize::from(segment), position - segment * 255);
+    let index = usize::from(segment);
+    let remainder = position - segment * 255;
     let mix = |from: u8, to: u8| {
         let mixed = (u16::from(from) * (255 - remainder) + u16::from(to) * remainder + 127) / 255;
         u8::try_from(mixed).unwrap_or(u8::MAX)
     };
-    let (Rgb(r, g, b), Rgb(red, green, blue)) = (CIVIDIS[index], CIVIDIS[index + 1]);
+    let Rgb(r, g, b) = CIVIDIS[index];
+    let Rgb(red, green, blue) = CIVIDIS[index + 1];
     Rgb(mix(r, red), mix(g, green), mix(b, blue))
 }
 

@@ -114,7 +114,8 @@ pub fn payload(run: &ViewerRun<'_>) -> String {
 
 /// Returns the uncompressed payload of a run.
 fn encode_run(run: &ViewerRun<'_>) -> Vec<u8> {
-    let (mut kinds, mut drop_reasons) = (TraceEventKind::NAMES.to_vec(), Vec::new());
+    let mut kinds = TraceEventKind::NAMES.to_vec();
+    let mut drop_reasons = Vec::new();
     let columns =
         columns(run.trace, &mut kinds, &mut drop_reasons).map(|column| pack_column(&column));
     let mut result = run.result.clone();
@@ -194,7 +195,8 @@ fn columns(
     drop_reasons: &mut Vec<&'static str>,
 ) -> [Vec<i64>; COLUMNS] {
     let mut columns: [Vec<i64>; COLUMNS] = Default::default();
-    let (mut id, mut previous_time) = (0, 0);
+    let mut id = 0;
+    let mut previous_time = 0;
     for record in &trace.events {
         let now = record.at.as_nanos();
         let cause = match record.cause {
@@ -218,7 +220,8 @@ fn columns(
         for (column, number) in columns.iter_mut().zip(row) {
             column.push(number);
         }
-        (id, previous_time) = (record.id, now);
+        id = record.id;
+        previous_time = now;
     }
     columns
 }

@@ -12,8 +12,11 @@ use viz::view::{AssertionStatusChange, ViewerRun, render_html};
 /// Returns a trace that covers every event layout. It includes a number wider than 32 bits and a string that attempts
 /// HTML injection.
 fn trace() -> Trace {
-    let (text, other) = (StringId(0), StringId(1));
-    let (to, from, peer) = (NodeId(1), NodeId(0), NodeId(1));
+    let text = StringId(0);
+    let other = StringId(1);
+    let to = NodeId(1);
+    let from = NodeId(0);
+    let peer = NodeId(1);
     let lost = DropReason::Lost(u32::MAX);
     let events = [
         (0, 0, TraceEventKind::Request(text)),

@@ -222,7 +222,8 @@ mod tests {
 
     /// Calls `work` on a new thread, as a handler with the given seed and clocks.
     fn in_handler<T: Send>(seed: u64, nanos: i64, work: impl Fn() -> T + Sync) -> (T, ReadCounts) {
-        let (wall, monotonic) = (LocalTime::from_nanos(-nanos), LocalTime::from_nanos(nanos));
+        let wall = LocalTime::from_nanos(-nanos);
+        let monotonic = LocalTime::from_nanos(nanos);
         let run = || {
             let mut result = None;
             let reads = call(SystemInputs { seed, wall, monotonic }, &mut || result = Some(work()));
@@ -276,7 +277,8 @@ mod tests {
     #[test]
     fn timed_wait_ends_at_its_deadline() {
         let wait = || {
-            let ((_sender, receiver), start) = (std::sync::mpsc::channel::<()>(), Instant::now());
+            let (_sender, receiver) = std::sync::mpsc::channel::<()>();
+            let start = Instant::now();
             assert!(receiver.recv_timeout(Duration::from_millis(1)).is_err());
             start.elapsed()
         };

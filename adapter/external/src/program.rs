@@ -125,7 +125,8 @@ impl<M: StateMachine<Message = Message>> Program<M> {
 
     /// Starts the program, and sends the `init` request from `client`.
     pub fn start(settings: &ProgramSettings, servers: u32, client: &str, cx: &Context<M>) -> Self {
-        let (me, seed) = (cx.me(), cx.random_seed());
+        let me = cx.me();
+        let seed = cx.random_seed();
         let instance = u64::from(me.0) + u64::from(servers) * u64::from(cx.incarnation());
         let options = Options {
             seed,
@@ -178,7 +179,9 @@ impl<M: StateMachine<Message = Message>> Program<M> {
     /// Delivers a message whose body is a JSON object.
     pub fn deliver(&mut self, sender: &str, body: &dyn Display) {
         self.received += 1;
-        let (id, src, dest) = (self.received, json!(sender), self.cx.me());
+        let id = self.received;
+        let src = json!(sender);
+        let dest = self.cx.me();
         self.step(Some(&format!(r#"{{"id":{id},"src":{src},"dest":"{dest}","body":{body}}}"#)));
     }
 

@@ -95,7 +95,8 @@ mod tests {
             message(serde_json::json!({"a": [1, 2.5, "x", null, true], "b": {"c": []}}).into());
         let shape =
             |message: &Message| format!("{message}").replace(|c| !"[]{}()=".contains(c), "");
-        let (bytes, mut accepted) = (wire::encode(&original), 0);
+        let bytes = wire::encode(&original);
+        let mut accepted = 0;
         for bit in 0..8 * bytes.len() {
             let mut flipped = bytes.clone();
             flipped[bit / 8] ^= 1 << (bit % 8);

@@ -39,7 +39,8 @@ pub struct Timer {
 impl Timer {
     fn new(method: Name, arguments: &[Value]) -> Timer {
         let arguments = Vec::from_iter(arguments.iter().map(Value::canonical));
-        let (mut text, mut label) = (String::new(), [0; 24]);
+        let mut text = String::new();
+        let mut label = [0; 24];
         summarize_into(
             &mut text,
             &Vec::from_iter(arguments.iter().map(Value::to_string)).join(", "),
@@ -179,7 +180,8 @@ impl<P: Port> Protocol for Process<P> {
 impl<P: Port> Process<P> {
     fn handle(&mut self, event: String, fx: &mut impl Effects<Self>) {
         let env = fx.env();
-        let (clocks, nodes) = ([env.now.as_nanos(), env.monotonic.as_nanos()], env.nodes);
+        let clocks = [env.now.as_nanos(), env.monotonic.as_nanos()];
+        let nodes = env.nodes;
         let terminal =
             self.settings.terminal.as_deref().or(env.is_real_time.then_some(&StandardError));
         let step = self

@@ -211,8 +211,8 @@ impl Object {
             return Err(Failure::Fatal("a Python object has handled too many events to be copied; start from an earlier event".to_owned()));
         }
         let replayed = Vec::from_iter(missed.iter().map(|it| it.input.as_str())).join(",");
-        let (dropped, is_attended) =
-            (std::mem::take(&mut host.dropped), callbacks.terminal().is_some());
+        let dropped = std::mem::take(&mut host.dropped);
+        let is_attended = callbacks.terminal().is_some();
         let line = format!("[{dropped:?},{instance},[{replayed}],{input},{query},{is_attended}]");
         let mut result = host
             .interpreter

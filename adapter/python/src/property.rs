@@ -48,7 +48,8 @@ pub struct Checker {
 
 impl Checker {
     pub fn new(object: Object, class: &'static PropertyClass, nodes: u32) -> Checker {
-        let (obligations, open) = (Obligations::new(), BTreeSet::new());
+        let obligations = Obligations::new();
+        let open = BTreeSet::new();
         Checker {
             object,
             class: Ignored(class),
@@ -82,7 +83,8 @@ impl Checker {
         failed: Option<NodeId>,
     ) -> Result<Option<String>, Failure> {
         let now = i64::try_from(moment.at.as_nanos()).unwrap_or(i64::MAX);
-        let (mut open, earlier_count) = (BTreeSet::new(), *self.count);
+        let mut open = BTreeSet::new();
+        let earlier_count = *self.count;
         for finding in self.object.step(event, [now; 2], 1, &mut Unattended)?.effects() {
             match finding {
                 Finding::Violated(message) => return Ok(Some(message)),

@@ -107,7 +107,8 @@ impl<M: StateMachine> Context<M> {
     /// # Panics
     /// Panics if postcard cannot encode and decode the message.
     pub fn send(&self, to: impl Into<Group>, message: M::Message) {
-        let (to, msg) = (to.into(), Packet::encode(&message));
+        let to = to.into();
+        let msg = Packet::encode(&message);
         self.emit(Output::Send(Transmit { to, msg }));
     }
 

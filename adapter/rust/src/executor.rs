@@ -147,8 +147,10 @@ impl<P: AsyncProtocol> StateMachine for Async<P> {
     }
 
     fn describe_state(&self) -> String {
-        let (tasks, shared) = (self.tasks.len(), self.shared.borrow());
-        let (messages, requests) = (shared.messages.len(), shared.requests.len());
+        let tasks = self.tasks.len();
+        let shared = self.shared.borrow();
+        let messages = shared.messages.len();
+        let requests = shared.requests.len();
         format!("tasks: {tasks}\nqueued messages: {messages}\nqueued requests: {requests}")
     }
 }
@@ -261,7 +263,8 @@ pub async fn select<A, B>(
     left: impl Future<Output = A>,
     right: impl Future<Output = B>,
 ) -> Either<A, B> {
-    let (mut left, mut right) = (pin!(left), pin!(right));
+    let mut left = pin!(left);
+    let mut right = pin!(right);
     poll_fn(|task| match left.as_mut().poll(task) {
         Poll::Ready(output) => Poll::Ready(Either::Left(output)),
         Poll::Pending => right.as_mut().poll(task).map(Either::Right),

@@ -83,8 +83,8 @@ pub enum LostChange {
 
 impl fmt::Display for Loss {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (path, plural) =
-            (self.path.display(), |count: &u64| if *count == 1 { "" } else { "s" });
+        let path = self.path.display();
+        let plural = |count: &u64| if *count == 1 { "" } else { "s" };
         match &self.change {
             LostChange::Writes(count) => {
                 write!(f, "{path} lost {count} unsynced byte{}", plural(count))

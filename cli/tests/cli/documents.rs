@@ -70,7 +70,8 @@ fn run_guide(fence: &str, extra_cases: &[&str]) {
     let guide = copy_guide(directory.path());
     // trycmd runs only `console` blocks, so the two fences trade places.
     let swap_fences = |page: &Path| {
-        let (regular, selected) = ("```console\n", format!("```{fence}\n"));
+        let regular = "```console\n";
+        let selected = format!("```{fence}\n");
         let text = read_page(page);
         let parts = text.split(&selected).map(|it| it.replace(regular, &selected));
         parts.collect::<Vec<_>>().join(regular)

@@ -37,7 +37,8 @@ fn each_format_contains_the_run() {
         .map(|line| serde_json::from_str(line).expect("each line should be a JSON object"))
         .collect();
     let count = |kind: &str| events.iter().filter(|event| event["kind"] == kind).count();
-    let (sent, received) = (count("send"), count("recv"));
+    let sent = count("send");
+    let received = count("recv");
     assert!(sent > received && received > 0);
     assert_eq!(export_text(dir, "csv", &[]).lines().count(), events.len() + 1);
 
@@ -65,7 +66,8 @@ fn each_format_contains_the_run() {
             packets[index..index + 4].try_into().expect("the slice should have four bytes"),
         )
     };
-    let (mut offset, mut packet_count) = (0, 0);
+    let mut offset = 0;
+    let mut packet_count = 0;
     while offset < packets.len() {
         packet_count += usize::from(word(offset) == 6);
         offset +=

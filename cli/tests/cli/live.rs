@@ -74,7 +74,8 @@ fn checks_the_token_the_host_and_the_origin() {
     let directory = temp_dir();
     let server = Server::start(directory.path(), MULTICAST);
     assert!(server.host.starts_with("127.0.0.1:"));
-    let (token, host) = (server.token.as_str(), format!("Host: {}", server.host));
+    let token = server.token.as_str();
+    let host = format!("Host: {}", server.host);
     for (token, headers, status) in [
         (token, host.as_str(), "200"),
         (&token[1..], &host, "403"),

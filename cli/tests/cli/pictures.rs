@@ -155,7 +155,8 @@ fn directory_of_runs_renders_as_a_report() {
 fn protocols_are_compared_on_the_same_seeds() {
     let directory = temp_dir();
     let dir = directory.path();
-    let (eager, push) = (library_path("multicast/eager.ron"), library_path("gossip/push.ron"));
+    let eager = library_path("multicast/eager.ron");
+    let push = library_path("gossip/push.ron");
     let compare_args =
         ["sweep", &eager, &push, "-s", "n=8,16,32", "--seeds", "4", "--plot", "compare.svg"];
     let printed = run_successfully(dir, &compare_args);
@@ -194,8 +195,8 @@ fn protocols_are_compared_on_the_same_seeds() {
             .contains("latencies")
     );
     // A violated assertion determines the exit code.
-    let (eager, bracha) =
-        (library_path("sweeps/eager-messages.ron"), library_path("sweeps/bracha-messages.ron"));
+    let eager = library_path("sweeps/eager-messages.ron");
+    let bracha = library_path("sweeps/bracha-messages.ron");
     let failing = run_in(dir, &["sweep", &eager, &bracha, "-s", "n=4,5,6", "--seeds", "2"]);
     let printed = String::from_utf8_lossy(&failing.stdout);
     assert_eq!(failing.status.code(), Some(1), "{printed}");

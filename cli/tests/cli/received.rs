@@ -113,10 +113,12 @@ fn scenario(protocol: &str) -> String {
 
 /// Returns the contents of every file below `root`, and `None` for every directory and link.
 fn read_tree(root: &Path) -> BTreeMap<PathBuf, Option<Vec<u8>>> {
-    let (mut tree, mut pending) = (BTreeMap::new(), vec![root.to_owned()]);
+    let mut tree = BTreeMap::new();
+    let mut pending = vec![root.to_owned()];
     while let Some(directory) = pending.pop() {
         for entry in fs::read_dir(directory).unwrap().map(Result::unwrap) {
-            let (path, kind) = (entry.path(), entry.file_type().unwrap());
+            let path = entry.path();
+            let kind = entry.file_type().unwrap();
             let contents = kind.is_file().then(|| fs::read(&path).unwrap());
             tree.insert(path.strip_prefix(root).unwrap().to_owned(), contents);
             pending.extend(kind.is_dir().then_some(path));
@@ -258,8 +260,8 @@ fn a_saved_failure_never_supplies_the_protocol() {
         let _ = fs::remove_dir_all(project.path("s.failures"));
         project.expect("check s.ron --seeds 1", 1, "minimized");
         let (name, saved) = read_tree(&project.path("s.failures")).pop_first().unwrap();
-        let (name, saved) =
-            (format!("s.failures/{}", name.display()), String::from_utf8(saved.unwrap()).unwrap());
+        let name = format!("s.failures/{}", name.display());
+        let saved = String::from_utf8(saved.unwrap()).unwrap();
         let replaced = scenario(&foreign).replace("FairLoss", "Assumed(Reliable)");
         // A string must not turn the real protocol into a comment.
         let injected = own.replace(
@@ -355,7 +357,8 @@ fn no_output_follows_a_link() {
             let targets =
                 if project.path(&path).is_dir() { &["."][..] } else { &["empty", "missing"] };
             for target in targets {
-                let (project, outside) = (copy_inputs(), Project::new());
+                let project = copy_inputs();
+                let outside = Project::new();
                 outside.write("empty", "");
                 fs::remove_dir_all(project.path("runs/latest")).unwrap();
                 let link = project.path(&path);

@@ -200,7 +200,8 @@ fn a_cluster_without_a_final_read_does_not_pass() {
 
 #[test]
 fn the_scenario_in_the_guide_is_valid() {
-    let (project, guide) = (Project::with_script(""), repository_file("docs/servers.md"));
+    let project = Project::with_script("");
+    let guide = repository_file("docs/servers.md");
     project.write("s.ron", guide.split("```").find_map(|it| it.strip_prefix("ron")).unwrap());
     project.expect("validate s.ron", 0, &["0 errors, 0 warnings"]);
 }

@@ -96,7 +96,9 @@ fn killed_sweep_resumes_with_identical_output() {
 /// The shards share a directory and are merged in another one. Each shard's file is truncated to simulate a kill.
 #[test]
 fn merged_shards_are_identical_and_missing_runs_are_reported() {
-    let (single_process, shards, merged) = (temp_dir(), temp_dir(), temp_dir());
+    let single_process = temp_dir();
+    let shards = temp_dir();
+    let merged = temp_dir();
     let seed_args = ["--seeds", "7"];
     let sweep = |out: &Path, extra_args: &[&str]| {
         let file = library_path("sweeps/eager-messages.ron");
@@ -143,10 +145,8 @@ fn merged_shards_are_identical_and_missing_runs_are_reported() {
     assert_success(&mut sweep(shards.path(), &["--only", &list.display().to_string()]));
     let output = merge(&[]);
     assert_eq!(output.status.code(), Some(0), "{}", String::from_utf8_lossy(&output.stderr));
-    let (a, b) = (
-        sweep_dir(single_process.path()).expect("the sweep results should exist"),
-        sweep_dir(merged.path()).expect("the sweep results should exist"),
-    );
+    let a = sweep_dir(single_process.path()).expect("the sweep results should exist");
+    let b = sweep_dir(merged.path()).expect("the sweep results should exist");
     for name in &FILES[..4] {
         assert!(
             fs::read(a.join(name)).unwrap() == fs::read(b.join(name)).unwrap(),
@@ -203,7 +203,8 @@ fn list_matches_table_order_and_runs_execute_individually() {
 #[test]
 #[cfg(target_os = "linux")] // appends to the executable, which would break its signature on macOS
 fn different_build_repeats_completed_runs() {
-    let (single_process, shards) = (temp_dir(), temp_dir());
+    let single_process = temp_dir();
+    let shards = temp_dir();
     let this_build = Path::new(crate::common::PROGRAM);
     let other_build = single_process.path().join("other");
     // Copy the file in a child process. An executable cannot run while it is open for writing, and a child of a

@@ -272,7 +272,8 @@ fn more_jobs_do_not_multiply_the_resident_memory() {
         command.current_dir(&dir).args(["sweep", "a.ron", "-j", jobs]);
         let mut child =
             command.stdout(Stdio::null()).stderr(Stdio::null()).spawn().expect("it should start");
-        let (status, mut peak) = (format!("/proc/{}/status", child.id()), 0);
+        let status = format!("/proc/{}/status", child.id());
+        let mut peak = 0;
         while child.try_wait().expect("the process should exist").is_none() {
             let status = fs::read_to_string(&status).unwrap_or_default();
             let line = status.lines().find_map(|line| line.strip_prefix("VmHWM:"));
@@ -299,8 +300,8 @@ fn more_jobs_do_not_multiply_the_resident_memory() {
             "at: 1ms",
         ),
     ] {
-        let (one, many): (u64, u64) =
-            (peak_kib(fields, requests, "1"), peak_kib(fields, requests, "16"));
+        let one: u64 = peak_kib(fields, requests, "1");
+        let many: u64 = peak_kib(fields, requests, "16");
         assert!(many < one + 3 * BUDGET_KIB, "{fields}: {one} KiB with 1 job, {many} KiB with 16");
     }
 }

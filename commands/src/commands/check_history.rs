@@ -168,7 +168,8 @@ fn print_transactions(out: Console, level: &str, report: &TransactionReport) -> 
 
 fn format_verdict(result: &HistoryReport) -> (String, Exit) {
     let plural = |count: usize| if count == 1 { "" } else { "s" };
-    let (operations, keys) = (result.operations, result.keys);
+    let operations = result.operations;
+    let keys = result.keys;
     let size =
         format!("{operations} operation{} on {keys} object{}", plural(operations), plural(keys));
     if let Some(violation) = &result.violation {

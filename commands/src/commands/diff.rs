@@ -40,7 +40,8 @@ pub fn diff(
         load_run(out, registry, received, &args.runs_dir, run, Part::Recorded, &[])
             .map(|(loaded_run, _)| loaded_run)
     };
-    let (first, second) = (load(&args.first)?, load(&args.second)?);
+    let first = load(&args.first)?;
+    let second = load(&args.second)?;
     let traces = [&first.playback.trace, &second.playback.trace];
     let mut text = format!("{}\n{}\n\n", format_title(out, &first), format_title(out, &second));
     text.push_str(&match first_difference(traces[0], traces[1]) {

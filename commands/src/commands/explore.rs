@@ -170,9 +170,10 @@ fn explore_one(
     deadline: Option<Instant>,
     failures: &mut Vec<Failure>,
 ) -> Result<Exit, Error> {
-    let (PlannedRun { scenario, file, .. }, loader) = (planned, planned.loader(sources, registry));
-    let (bounds, from) =
-        (args.bounds(scenario)?, args.from.as_ref().map_or(0, |(_, event)| *event));
+    let PlannedRun { scenario, file, .. } = planned;
+    let loader = planned.loader(sources, registry);
+    let bounds = args.bounds(scenario)?;
+    let from = args.from.as_ref().map_or(0, |(_, event)| *event);
     let memory_limit = args.memory.unwrap_or(scenario.stop.memory);
     let mut progress = Progress::status(out.is_quiet());
     let mut stop_reason = "reached the limit on the number of states".to_owned();

@@ -98,7 +98,8 @@ fn format_scenarios(registry: &Registry) -> String {
     let Some(width) = width else {
         return "this program has no built-in scenarios\n".to_owned();
     };
-    let (mut text, mut directory) = (String::new(), "");
+    let mut text = String::new();
+    let mut directory = "";
     for (name, file) in scenarios {
         if directory != file.directory() {
             directory = file.directory();
@@ -274,7 +275,8 @@ impl TableLayout {
         let (headings, rows): (Vec<&str>, Vec<_>) = rows.into_iter().unzip();
         let table =
             TableLayout { width: self.width.saturating_sub(2), wrap: false }.render(header, rows);
-        let (mut text, mut current) = (String::new(), "");
+        let mut text = String::new();
+        let mut current = "";
         for (heading, line) in once("").chain(headings).zip(table.lines()) {
             if std::mem::replace(&mut current, heading) != heading {
                 text.push_str(&format!("\n{heading}\n"));

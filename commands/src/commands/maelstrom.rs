@@ -270,7 +270,8 @@ fn write_generated(path: &OutputPath, body: &str) -> Result<(), Error> {
     let is_generated =
         |text: String| text.split_once('\n').is_some_and(|(first, body)| first == header(body));
     if path.exists() && !fs::read_to_string(path).is_ok_and(is_generated) {
-        let (file, program) = (shell_quote(&path.to_string_lossy()), program_name());
+        let file = shell_quote(&path.to_string_lossy());
+        let program = program_name();
         return Err(Error::usage(format!(
             "{file} exists and has been edited; run it with `{program} run {file}`, or choose another file with `-o FILE`"
         )));
@@ -329,8 +330,10 @@ impl MaelstromArgs {
             false => (String::new(), (nodes + 1).to_string()),
         };
         let assertions: Vec<String> = self.assertions().iter().map(quote).collect();
-        let (rate, jobs, faults, assertions) =
-            (self.rate, list(&jobs), list(&self.faults()), list(&assertions));
+        let rate = self.rate;
+        let jobs = list(&jobs);
+        let faults = list(&self.faults());
+        let assertions = list(&assertions);
         format!(
             r#"Scenario(
     name: "{name}",
@@ -388,7 +391,8 @@ impl MaelstromArgs {
 
     /// Returns the entries of the workload, and the end of the run in seconds.
     fn jobs(&self) -> (Vec<String>, u64) {
-        let (workload, limit) = (self.workload.1, self.time_limit);
+        let workload = self.workload.1;
+        let limit = self.time_limit;
         if self.rate == 0.0 {
             return (Vec::new(), limit);
         }
@@ -429,7 +433,8 @@ false => format!(r#"(every: "5s", at: "{from}s", count: 20, node: All, do: Read)
 
     /// Returns one fault of each requested kind for every two intervals. All faults end within the time limit.
     fn faults(&self) -> Vec<String> {
-        let (half, last) = (self.nodes / 2, self.nodes - 1);
+        let half = self.nodes / 2;
+        let last = self.nodes - 1;
         let one_node = format!("node: Random(count: 1, except: [{}])", self.nodes);
         #[expect(
             clippy::cast_possible_truncation,

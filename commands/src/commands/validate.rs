@@ -49,7 +49,8 @@ pub fn validate(
     if paths.is_empty() {
         return Err(files::nothing_to_check(&args.files));
     }
-    let (mut errors, mut warnings) = (0, 0);
+    let mut errors = 0;
+    let mut warnings = 0;
     for ScenarioFile { path, .. } in &paths {
         let text = match files::read_scenario(registry, path) {
             Ok(text) => text,

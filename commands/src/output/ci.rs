@@ -114,7 +114,8 @@ fn workflow_command(case: &TestCase, annotation: &Annotation) -> String {
         None => (&case.file, 1),
     };
     let file = file.replace('\\', "/");
-    let (file, title) = (property(file.trim_start_matches("./")), property(&case.name));
+    let file = property(file.trim_start_matches("./"));
+    let title = property(&case.name);
     format!("::error file={file},line={line},title={title}::{}", data(&annotation.message))
 }
 
@@ -131,7 +132,9 @@ fn junit(cases: &[TestCase]) -> io::Result<Vec<u8>> {
     let count = |element| {
         cases.iter().filter(|case| junit_element(case.exit) == Some(element)).count().to_string()
     };
-    let (tests, failures, errors) = (cases.len().to_string(), count("failure"), count("error"));
+    let tests = cases.len().to_string();
+    let failures = count("failure");
+    let errors = count("error");
     let totals =
         [("name", "stormglass"), ("tests", &tests), ("failures", &failures), ("errors", &errors)];
     let mut writer = Writer::new_with_indent(Vec::new(), ' ', 2);
@@ -151,7 +154,8 @@ fn junit(cases: &[TestCase]) -> io::Result<Vec<u8>> {
 
 fn write_case(writer: &mut Writer<Vec<u8>>, case: &TestCase) -> io::Result<()> {
     // XML cannot represent most control characters.
-    let (name, file) = (sanitize(&case.name), sanitize(&case.file));
+    let name = sanitize(&case.name);
+    let file = sanitize(&case.file);
     let element = writer.create_element("testcase").with_attributes([
         ("name", &*name),
         ("classname", &*file),

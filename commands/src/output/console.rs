@@ -267,7 +267,8 @@ pub enum Style {
 
 /// Joins `pieces` with spaces and wraps them at `width` characters.
 pub fn wrap_words<'a>(pieces: impl IntoIterator<Item = &'a str>, width: usize) -> String {
-    let (mut lines, mut line) = (Vec::new(), String::new());
+    let mut lines = Vec::new();
+    let mut line = String::new();
     for piece in pieces {
         if !line.is_empty() && line.chars().count() + 1 + piece.chars().count() > width {
             lines.push(std::mem::take(&mut line));

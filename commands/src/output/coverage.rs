@@ -12,7 +12,8 @@ const RARITY: u64 = 100;
 
 /// Formats the share of the runs in which each fault family fired, and the rare and unreached message kinds and marks.
 pub fn format_coverage(report: &SearchReport) -> String {
-    let (coverage, total) = (&report.coverage, report.runs.max(1));
+    let coverage = &report.coverage;
+    let total = report.runs.max(1);
     let shares = FaultFamily::ALL.iter().filter_map(|(name, _)| {
         Some(match *coverage.fault_families.get(*name)? {
             runs @ 1.. if runs.saturating_mul(100) < total => format!("{name} <1%"),

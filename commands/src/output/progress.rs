@@ -97,8 +97,8 @@ impl Progress {
         self.bar.inc(1);
         if self.prints_lines && self.last_printed.elapsed() >= LINE_INTERVAL {
             self.last_printed = Instant::now();
-            let (completed, seconds) =
-                (self.bar.position().max(1), self.start_time.elapsed().as_secs());
+            let completed = self.bar.position().max(1);
+            let seconds = self.start_time.elapsed().as_secs();
             let message = match self.message.as_str() {
                 "" => String::new(),
                 message => format!("{message}: "),

@@ -170,7 +170,8 @@ impl<'a> RunReport<'a> {
                 1 => "once".to_owned(),
                 n => format!("{n} times"),
             };
-            let (width, label_text) = (width.unwrap_or(0), &fault.description);
+            let width = width.unwrap_or(0);
+            let label_text = &fault.description;
             writeln!(text, "  {:<width$}  fired {times:<10}  {label_text}", fault.id)?;
         }
         match faults.len().saturating_sub(MAX_FAULTS) {
@@ -192,7 +193,8 @@ impl<'a> RunReport<'a> {
     fn write_full(&self, text: &mut String, out: Console) -> std::fmt::Result {
         self.write_header(text, out)?;
         if let Some(panicked) = &self.run.panicked {
-            let (at, event) = (panicked.at.at.rounded(), panicked.at.event);
+            let at = panicked.at.at.rounded();
+            let event = panicked.at.event;
             let subject = match self.scenario.protocol.hosting.program.as_ref() {
                 Some(_) if panicked.is_hosting_error => "the simulation cannot continue",
                 Some(_) => "the program failed",
@@ -360,7 +362,8 @@ impl<'a> RunReport<'a> {
                 scenario.stop.events
             )),
             StopReason::Memory => {
-                let (state, limit_bytes) = (run.state_bytes, scenario.stop.memory);
+                let state = run.state_bytes;
+                let limit_bytes = scenario.stop.memory;
                 let label_text = match state > limit_bytes / 4 * 3 {
                     true => format!(
                         "{} nodes and the checkers use about {} of memory",
@@ -540,7 +543,8 @@ impl<'a> RunReport<'a> {
     }
 
     fn write_commands(&self, text: &mut String, out: Console) -> std::fmt::Result {
-        let (run, RunName { name, runs_flag }) = (self.run, self.run_name);
+        let run = self.run;
+        let RunName { name, runs_flag } = self.run_name;
         if run.verdict != Verdict::Pass && !out.is_captured() {
             if run.is_explanation_abridged {
                 let consent = self

@@ -103,7 +103,8 @@ pub fn format_table(description: &SweepDescription, rows: &[RunRow], out: Consol
     }
     let reasons = Vec::from_iter(rows.iter().filter_map(RunRow::stop_reason));
     let stopped_by = |reason| reasons.iter().filter(|it| **it == reason).count();
-    let (total, timed_out) = (rows.len(), stopped_by(StopReason::Time));
+    let total = rows.len();
+    let timed_out = stopped_by(StopReason::Time);
     let positive =
         |column| points.iter().flat_map(|it| it.numbers(column)).filter(|it| *it > 0.0).count();
     for (count, note) in [

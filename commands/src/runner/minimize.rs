@@ -140,7 +140,8 @@ pub fn print_and_run(
     loader: ScenarioLoader<'_>,
     minimized: &MinimizedScenario,
 ) -> Exit {
-    let (mut sources, text) = (loader.sources.clone(), minimized.text());
+    let mut sources = loader.sources.clone();
+    let text = minimized.text();
     out.print(format_args!("{text}\n"));
     let planned =
         PlannedRun::from_text(&mut sources, loader.path, text, loader.trust, loader.registry);

@@ -104,7 +104,8 @@ pub fn run_all(
     planned: &[PlannedRun],
 ) -> Exit {
     let mut worst_exit = Exit::Success;
-    let (mut documents, mut cases) = (Vec::new(), Vec::new());
+    let mut documents = Vec::new();
+    let mut cases = Vec::new();
     let mut counts = run_report::VerdictCounts::default();
     let names = planned.iter().map(|planned| planned.scenario.name.chars().count());
     let many = if planned.len() > 1 { names.max() } else { None };
@@ -183,7 +184,9 @@ out.print(report.render_explanations(out, many));
             match &saved {
                 Ok(SavedRun { path, .. }) if !args.json && many.is_none() => {
                     if is_trace_saved {
-                        let (program, name, flag) = (program_name(), &display_name.name, &display_name.runs_flag);
+                        let program = program_name();
+                        let name = &display_name.name;
+                        let flag = &display_name.runs_flag;
                         out.print(format_args!("view       {program} view {name}{flag}\n"));
                     }
                     out.print(format_args!("saved      {}\n", path.display()));
@@ -418,7 +421,8 @@ pub fn print_fault_warnings(out: Console, scenario: &Scenario, run: &Run, strict
         }
     }
     if let Some(TooManyFaulty { faulty, tolerance }) = run.too_many_faulty {
-        let (nodes, protocol) = (scenario.nodes, &scenario.protocol_brief);
+        let nodes = scenario.nodes;
+        let protocol = &scenario.protocol_brief;
         out.note(format_args!(
                     "warning: {}: {faulty} of {nodes} nodes are faulty, but {protocol} tolerates {} ({}), so its \
                         guarantees do not apply",

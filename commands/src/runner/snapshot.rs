@@ -22,7 +22,8 @@ pub(super) fn compare(
 ) -> Result<Option<String>, Error> {
     let (directory, file_name) = snapshot_location(planned);
     let path = directory.join(&file_name);
-    let (pending_path, name) = (directory.join(format!("{file_name}.new")), path.display());
+    let pending_path = directory.join(format!("{file_name}.new"));
+    let name = path.display();
     let snapshot = Snapshot::of(&planned.scenario);
     let actual = normalize(&snapshot.to_string());
     let stored = match fs::read_to_string(&path) {
@@ -113,7 +114,8 @@ fn print_first_difference(out: Console, scenario: &Scenario, snapshot: &Snapshot
 /// Prints a diff of the readable start of two snapshots.
 fn print_diff(out: Console, stored: &str, actual: &str) {
     let start = |text: &str| -> String { text.split_inclusive('\n').take(FULL_LINES).collect() };
-    let (stored, actual) = (start(stored), start(actual));
+    let stored = start(stored);
+    let actual = start(actual);
     let diff = TextDiff::from_lines(&stored, &actual)
         .unified_diff()
         .header("snapshot", "this run")

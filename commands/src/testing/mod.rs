@@ -85,7 +85,8 @@ impl Check {
     /// Panics if `count` is 0.
     pub fn seeds(mut self, count: u64) -> Check {
         assert!(count > 0, "a search needs at least one seed");
-        (self.args.seeds, self.args.long) = (SearchSeeds::unsharded(1, count), None);
+        self.args.seeds = SearchSeeds::unsharded(1, count);
+        self.args.long = None;
         self
     }
 
@@ -192,7 +193,8 @@ impl Check {
     /// # Errors
     /// Fails if the scenario or an override is invalid, or if a file cannot be read or written.
     pub fn run(self) -> Result<CheckReport, CheckError> {
-        let (mut failures, mut searches) = (Vec::new(), Vec::new());
+        let mut failures = Vec::new();
+        let mut searches = Vec::new();
         let (exit, text) = capture(|out| match self.bounds {
             Some(bounds) => self.explore_args(bounds).and_then(|args| {
                 explore_into(out, &self.registry, Trust::Received, &args, &mut failures)

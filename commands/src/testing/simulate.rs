@@ -93,7 +93,8 @@ pub fn simulate<P: ProtocolSpec<Port: PortSpec, Links: LinkRequirement>>(
     seeds: impl IntoIterator<Item = u64>,
     mut test: impl FnMut(&mut Simulation<'_, P>) + Send,
 ) {
-    let (registry, source) = (Registry::new().with::<P>(), scenario.into());
+    let registry = Registry::new().with::<P>();
+    let source = scenario.into();
     let mut script = |session: &mut Session| test(&mut Simulation::new(session));
     let (exit, report) =
         capture(|out| run_script(out, &registry, &source, &mut seeds.into_iter(), &mut script));
@@ -115,7 +116,9 @@ pub(crate) fn run_script(
     };
     require_program(&base.scenario)?;
     let loader = base.loader(&sources, registry);
-    let (mut runs, mut inconclusive, mut first_inconclusive) = (0, 0, None);
+    let mut runs = 0;
+    let mut inconclusive = 0;
+    let mut first_inconclusive = None;
     // Whether some run has met each `sometimes` goal and each expected violation.
     let mut goals: BTreeMap<String, bool> = BTreeMap::new();
     for seed in seeds {
@@ -216,7 +219,8 @@ fn report(
     let directory = OutputPath::named(&source.runs_dir).join(&scenario.name);
     directory.create_dir().map_err(Error::io)?;
     let path = directory.join(format!("test-s{}-{:06x}.ron", scenario.seed, run.fingerprint >> 40));
-    let (name, text) = (path.display().to_string(), scenario.resolved_text_in(&directory));
+    let name = path.display().to_string();
+    let text = scenario.resolved_text_in(&directory);
     path.write(&text).map_err(Error::io)?;
     let mut sources = loader.sources.clone();
     if let Some(saved) =

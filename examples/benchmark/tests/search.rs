@@ -45,8 +45,8 @@ fn finds_the_planted_bugs() {
     let searches =
         VR_BUGS.map(|bug| (bug, vr())).into_iter().chain(ABD_BUGS.map(|bug| (bug, abd())));
     for (bug, check) in searches {
-        let (nodes, start) =
-            (if matches!(bug, "CountsAcks" | "CountsResponses") { 5 } else { 3 }, Instant::now());
+        let nodes = if matches!(bug, "CountsAcks" | "CountsResponses") { 5 } else { 3 };
+        let start = Instant::now();
         let report = check.set("nodes", nodes).set("protocol.bug", bug).assert_fails();
         println!("{bug}: run {} after {:.1?}", report.searches[0].runs, start.elapsed());
     }

@@ -59,7 +59,8 @@ fn recovers(stagger: Duration) -> bool {
     let mut last_send = Duration::ZERO;
     while let Some((now, events)) = queue.pop_first().filter(|(now, _)| *now < END) {
         for (address, event) in events {
-            let (node, mut outputs) = (&mut nodes[address], AccumulatingRuntime::new());
+            let node = &mut nodes[address];
+            let mut outputs = AccumulatingRuntime::new();
             match event {
                 Event::Start => (0..NODES)
                     .filter(|peer| *peer != address)

@@ -12,7 +12,8 @@ fn rejoins(restarts: bool) -> bool {
     let mut cluster = Cluster::new();
     cluster.isolate(3);
     cluster.run(5);
-    let (promise, leader) = (cluster.get(3).get_promise(), cluster.get(2).get_promise());
+    let promise = cluster.get(3).get_promise();
+    let leader = cluster.get(2).get_promise();
     println!("  server 3 promised {promise:?}\n  server 2 leads with {leader:?}");
     if restarts {
         // The promise is all that server 3 has written.

@@ -25,7 +25,8 @@ fn keeps_log(links_break: bool) -> bool {
     let mut is_intact = true;
     for pid in 1..=3 {
         let server = cluster.get(pid);
-        let (accepted, decided) = (server.get_accepted_idx(), server.get_decided_idx());
+        let accepted = server.get_accepted_idx();
+        let decided = server.get_decided_idx();
         let is_stopped = server.is_reconfigured().is_some();
         let table = cluster.table(pid);
         println!(

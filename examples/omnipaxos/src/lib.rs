@@ -54,7 +54,8 @@ impl StateMachine for Node {
 
     fn start(settings: &OmniPaxos, cx: &Context<Self>) -> Node {
         let members = (1..=settings.initial_members(cx.nodes()).into()).collect();
-        let (config, prefix) = (settings.cluster_config(1, members), Vec::new());
+        let config = settings.cluster_config(1, members);
+        let prefix = Vec::new();
         let store = Store::open(cx.storage(), Epoch { config, prefix }, settings);
         cx.tick_every(SimDuration::from_millis(10));
         Node {
@@ -133,7 +134,8 @@ impl StateMachine for Node {
         if !std::mem::replace(&mut self.is_leader, is_leader) && is_leader {
             cx.mark("elected");
         }
-        let (index, stop_sign) = (instance.get_decided_idx(), instance.is_reconfigured());
+        let index = instance.get_decided_idx();
+        let stop_sign = instance.is_reconfigured();
         if self.decided_index.replace(index) == Some(index) && stop_sign.is_none() {
             return;
         }
@@ -224,7 +226,8 @@ impl Node {
         for Command { id, text } in log.iter().skip(self.applied) {
             self.applied += 1;
             self.pending.remove(id);
-            let (index, command) = (self.applied as u64, text.clone());
+            let index = self.applied as u64;
+            let command = text.clone();
             cx.indicate(LogIndication::Committed { index, command });
         }
     }

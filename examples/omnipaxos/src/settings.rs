@@ -105,7 +105,8 @@ impl ProtocolSpec for OmniPaxos {
     fn fault_assumptions(&self, nodes: u32) -> FaultAssumptions {
         let mut tolerance = FaultTolerance::majority(self.initial_members(nodes));
         if self.flexible_quorum && tolerance.max_faulty > 1 {
-            (tolerance.max_faulty, tolerance.rule) = (1, "a read quorum of n - 1");
+            tolerance.max_faulty = 1;
+            tolerance.rule = "a read quorum of n - 1";
         }
         tolerance.into()
     }

@@ -82,7 +82,8 @@ fn nodes_agree(batch_append: bool) -> bool {
     exchange(&mut one, &mut two, requests);
 
     // The append for index 3 arrives first, so node 2 rejects it. The rejection is delayed.
-    let (second, third) = (one.propose("a"), one.propose("b"));
+    let second = one.propose("a");
+    let third = one.propose("b");
     let rejection = two.receive(third.clone());
     // Index 2 and a duplicate of index 3 arrive, but the responses are lost.
     two.receive(second.into_iter().chain(third));

@@ -126,7 +126,8 @@ impl StateMachine for Node {
     }
 
     fn describe_state(&self) -> String {
-        let (status, log) = (self.raw.status(), self.raw.raft.raft_log.to_string());
+        let status = self.raw.status();
+        let log = self.raw.raft.raft_log.to_string();
         format!("{:?}\n{:?}\n{log}", status.ss, status.hs)
     }
 }
@@ -154,7 +155,8 @@ impl Node {
                 cx.indicate(restored(self.raw.store().applied.index));
                 cx.mark("snapshot_installed");
             }
-            let (number, must_sync) = (ready.number(), ready.must_sync());
+            let number = ready.number();
+            let must_sync = ready.must_sync();
             let committed = ready.take_committed_entries();
             self.unsynced.push_back((number, ready.take_persisted_messages()));
             self.raw.advance_append_async(ready);
@@ -167,7 +169,8 @@ impl Node {
                 self.on_synced(number, cx);
             }
         }
-        let (term, id) = (self.raw.raft.term, self.raw.raft.leader_id);
+        let term = self.raw.raft.term;
+        let id = self.raw.raft.leader_id;
         if std::mem::replace(&mut self.leader, (term, id)) != (term, id) && id != 0 {
             let leader = Some(node_id(id));
             cx.indicate(LogIndication::Leader { term, leader });
@@ -202,7 +205,8 @@ impl Node {
 
     fn apply(&mut self, entry: Entry, cx: &Context<Self>) {
         let applied = &mut self.raw.mut_store().applied;
-        (applied.index, applied.term) = (entry.index, entry.term);
+        applied.index = entry.index;
+        applied.term = entry.term;
         if entry.entry_type == EntryType::EntryConfChangeV2 {
             // The commit index must be durable first, or a restart would return to an older configuration.
             self.raw.store().log.sync();

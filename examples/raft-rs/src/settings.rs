@@ -84,7 +84,8 @@ impl RaftRs {
             _ => return change,
         };
         let single = change.changes.push_default();
-        (single.change_type, single.node_id) = (kind, raft_id(*node));
+        single.change_type = kind;
+        single.node_id = raft_id(*node);
         if self.joint {
             change.transition = ConfChangeTransition::Implicit;
         }

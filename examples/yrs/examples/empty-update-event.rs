@@ -19,7 +19,8 @@ fn main() {
 
 /// Returns the text of a document, and the text that results from replaying its update events.
 fn replay_events(is_first_delayed: bool) -> (String, String) {
-    let (alice, bob) = (Doc::with_client_id(1), Doc::with_client_id(2));
+    let alice = Doc::with_client_id(1);
+    let bob = Doc::with_client_id(2);
     let log = Arc::new(Mutex::new(Vec::new()));
     let writer = Arc::clone(&log);
     bob.observe_update_v1("log", move |_, event| {
@@ -41,7 +42,8 @@ fn replay_events(is_first_delayed: bool) -> (String, String) {
         println!("  event {bytes:?}");
         apply(&restarted, bytes);
     }
-    let (live, replayed) = (content(&bob), content(&restarted));
+    let live = content(&bob);
+    let replayed = content(&restarted);
     println!("  live {live:?}, replayed {replayed:?}");
     (live, replayed)
 }

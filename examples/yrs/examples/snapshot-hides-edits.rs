@@ -17,7 +17,8 @@ fn main() {
 
 /// Returns the text of a document before it is saved and after it is loaded.
 fn round_trip(has_pending_update: bool) -> (String, String) {
-    let (alice, bob) = (Doc::with_client_id(1), Doc::with_client_id(2));
+    let alice = Doc::with_client_id(1);
+    let bob = Doc::with_client_id(2);
     apply(&alice, &insert(&bob, 0, "-"));
     let _delayed = insert(&alice, 0, "a");
     let depends_on_delayed = insert(&alice, 1, "b");
@@ -32,7 +33,8 @@ fn round_trip(has_pending_update: bool) -> (String, String) {
     let snapshot = bob.transact().encode_state_as_update_v1(&StateVector::default());
     let restarted = Doc::with_client_id(3);
     apply(&restarted, &snapshot);
-    let (saved, loaded) = (content(&bob), content(&restarted));
+    let saved = content(&bob);
+    let loaded = content(&restarted);
     println!("  saved {saved:?}, loaded {loaded:?}");
     (saved, loaded)
 }

@@ -66,7 +66,8 @@ impl StateMachine for Node {
             }
             Request::Delete if count > 0 => {
                 let index = cx.pick("position", count) as usize;
-                let (word, at) = (words[index], offset(index));
+                let word = words[index];
+                let at = offset(index);
                 cx.indicate(Indication::Deleting(word.trim_end().into()));
                 self.edit(cx, |text, txn| text.remove_range(txn, at, word.len() as u32));
                 cx.indicate(Indication::Deleted(word.trim_end().into()));
@@ -86,7 +87,8 @@ impl StateMachine for Node {
             Message::Edit(_, bytes) | Message::Diff(_, bytes) => self.apply(bytes, cx),
             Message::StateVector(bytes) => {
                 let known = StateVector::decode_v1(&bytes).unwrap();
-                let (encoding, txn) = (self.settings.encoding, self.doc.transact());
+                let encoding = self.settings.encoding;
+                let txn = self.doc.transact();
                 let diff = if self.settings.send_pending {
                     encoding.state(&txn, &known)
                 } else {
@@ -137,7 +139,8 @@ impl Node {
 
     /// Makes a local change durable and broadcasts it.
     fn edit(&mut self, cx: &Context<Self>, change: impl FnOnce(&TextRef, &mut TransactionMut)) {
-        let (encoding, mut txn) = (self.settings.encoding, self.doc.transact_mut());
+        let encoding = self.settings.encoding;
+        let mut txn = self.doc.transact_mut();
         change(&self.text, &mut txn);
         txn.commit();
         let bytes = encoding.changes(&txn);
@@ -152,9 +155,11 @@ impl Node {
 
     /// Applies and logs a received update. If a crash loses the record, anti-entropy restores it.
     fn apply(&mut self, mut bytes: Vec<u8>, cx: &Context<Self>) {
-        let (encoding, mut txn) = (self.settings.encoding, self.doc.transact_mut());
+        let encoding = self.settings.encoding;
+        let mut txn = self.doc.transact_mut();
         let update = encoding.decode(&bytes).unwrap();
-        let (known, first) = (txn.state_vector(), update.state_vector_lower());
+        let known = txn.state_vector();
+        let first = update.state_vector_lower();
         if first.iter().any(|(id, clock)| *clock > known.get(id)) {
             cx.mark("gap");
             if self.settings.reject_gaps {
@@ -171,7 +176,8 @@ impl Node {
 
     /// Atomically replaces the log with a log of one update.
     fn compact(&mut self, cx: &Context<Self>) {
-        let (encoding, storage) = (self.settings.encoding, cx.storage());
+        let encoding = self.settings.encoding;
+        let storage = cx.storage();
         let snapshot = if self.settings.merge_log {
             encoding.merge(&Log::open(storage, "log").1)
         } else {

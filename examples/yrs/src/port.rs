@@ -94,7 +94,8 @@ fn consistent_order() -> impl Checker<Editor> {
 }
 
 fn is_reachable(next: &Successors, from: &Text, to: &Text) -> bool {
-    let (mut stack, mut visited) = (vec![from], BTreeSet::new());
+    let mut stack = vec![from];
+    let mut visited = BTreeSet::new();
     while let Some(word) = stack.pop() {
         if visited.insert(word) {
             stack.extend(next.get(word).into_iter().flatten());

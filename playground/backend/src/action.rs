@@ -67,8 +67,8 @@ impl Backend<'_> {
             None => apply(&["faults"], Change::Append(fault)),
         };
         let delay = |send, by: SimDuration| -> Outcome<_> {
-            let ((message, _), earlier) =
-                (find_send(&before, send)?, &before.network.delayed_messages);
+            let (message, _) = find_send(&before, send)?;
+            let earlier = &before.network.delayed_messages;
             let index = earlier.iter().rposition(|it| it.message == message);
             let extra_delay = index.map_or(by, |it| earlier[it].extra_delay.saturating_add(by));
             let entry = format!("\"{}\"", DelayedMessage { message, extra_delay });

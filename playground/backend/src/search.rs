@@ -81,7 +81,8 @@ impl Backend<'_> {
         activity: &'static str,
         total: Option<u64>,
     ) -> impl Fn() -> ControlFlow<()> + Sync {
-        let (send, done) = (self.send, AtomicU64::new(0));
+        let send = self.send;
+        let done = AtomicU64::new(0);
         move || {
             send(&Reply::Progress(activity, done.fetch_add(1, Ordering::Relaxed), total));
             ControlFlow::Continue(())

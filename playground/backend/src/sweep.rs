@@ -34,7 +34,8 @@ impl Backend<'_> {
         };
         let plans = plan_all(FIRST_SIZE).or_else(|_| plan_all(nodes))?;
         let total = plans.iter().map(|(_, plan)| plan.runs.len() as u64).sum();
-        let (mut results, mut done) = (Vec::new(), 0);
+        let mut results = Vec::new();
+        let mut done = 0;
         for (sources, plan) in &plans {
             let mut rows = Vec::new();
             sweep::execute(

@@ -94,7 +94,8 @@ pub fn sample_points(
     let mut start = SimTime::ZERO;
     let mut points = Vec::new();
     for (end, metrics) in series.windows(SimTime::ZERO, length) {
-        let (x, duration) = (midpoint(start, end), end.since(start));
+        let x = midpoint(start, end);
+        let duration = end.since(start);
         start = end;
         if duration < length {
             continue;

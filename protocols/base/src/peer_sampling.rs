@@ -44,7 +44,8 @@ where
     P: Protocol<Needs: Port<Request = Transmit<M>>>,
     M: Payload,
 {
-    let (me, peers) = (fx.me(), fx.nodes() - 1);
+    let me = fx.me();
+    let peers = fx.nodes() - 1;
     for index in Sample::draw(fx, peers, count).indices() {
         fx.send(NodeId(index + u32::from(index >= me.0)), msg.clone());
     }
@@ -129,7 +130,9 @@ mod tests {
     /// Uses a sample size above the inline capacity.
     #[test]
     fn selection_is_uniform() {
-        let (nodes, count, rounds) = (50, 20, 5_000);
+        let nodes = 50;
+        let count = 20;
+        let rounds = 5_000;
         let mut counts = vec![0_u32; 50];
         let mut harness = TestHarness::new(Gossiper(count));
         harness.as_node(NodeId(7), nodes);

@@ -80,7 +80,8 @@ mod tests {
     fn quorums_intersect_and_are_available() {
         let quorums = Quorums::new(None, None);
         for n in 1..=100 {
-            let (f, echoes) = (quorums.max_faulty(n), quorums.echo_quorum(n));
+            let f = quorums.max_faulty(n);
+            let echoes = quorums.echo_quorum(n);
             assert!(n > 3 * f && n <= 3 * (f + 1), "f is not the maximum for N = {n}");
             assert!(2 * echoes > n + f, "quorum intersection is too small for N = {n}");
             assert!(echoes <= n - f && quorums.ready_quorum(n) <= n - f, "{n}");

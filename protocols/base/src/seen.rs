@@ -115,7 +115,8 @@ impl<K: Copy + Ord> SeenSet<K> {
                 Some(true)
             }
             Repr::One(entry @ None, watermark) if seq == 0 => {
-                (*entry, *watermark) = (Some(origin), 1);
+                *entry = Some(origin);
+                *watermark = 1;
                 Some(true)
             }
             _ => None,

@@ -112,7 +112,8 @@ mod tests {
         let wall = LocalTime::default;
         let mut lamport = AnyClock::new(ClockKind::Lamport);
         let mut vector = AnyClock::new(ClockKind::Vector);
-        let (one, two) = (lamport.tick(NodeId(0), wall), vector.tick(NodeId(1), wall));
+        let one = lamport.tick(NodeId(0), wall);
+        let two = vector.tick(NodeId(1), wall);
         assert!(lamport.is_valid_timestamp(&one, 2) && vector.is_valid_timestamp(&two, 2));
         assert!(!lamport.is_valid_timestamp(&two, 2) && !vector.is_valid_timestamp(&one, 2));
         assert_eq!(one.causal_cmp(&two), None);

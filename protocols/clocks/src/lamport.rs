@@ -82,7 +82,8 @@ mod tests {
 
     #[test]
     fn advances_past_received_timestamps() {
-        let (mut clock, me) = (LamportClock::new(), NodeId(0));
+        let mut clock = LamportClock::new();
+        let me = NodeId(0);
         assert_eq!(clock.tick(me, LocalTime::default), stamp(1, 0));
         let after_newer = clock.receive(me, &stamp(7, 1), LocalTime::default);
         assert_eq!(after_newer, stamp(8, 0));

@@ -133,8 +133,10 @@ mod tests {
     /// Node 0 sends a message and node 1 replies. Node 0 then knows that node 1 has seen the message.
     #[test]
     fn events_become_stable_once_all_nodes_saw_them() {
-        let (a, b) = (NodeId(0), NodeId(1));
-        let (mut clock_a, mut clock_b) = (MatrixClock::new(), MatrixClock::new());
+        let a = NodeId(0);
+        let b = NodeId(1);
+        let mut clock_a = MatrixClock::new();
+        let mut clock_b = MatrixClock::new();
         let sent = clock_a.tick(a, wall);
         assert_eq!(clock_a.stable_count(a, 2), 0, "node 1 has not confirmed the event");
         let remote = clock_b.receive(b, &sent, wall);
@@ -152,8 +154,10 @@ mod tests {
 
     #[test]
     fn own_row_is_a_vector_clock() {
-        let (mut clock_a, mut clock_b) = (MatrixClock::new(), MatrixClock::new());
-        let (a, b) = (clock_a.tick(NodeId(0), wall), clock_b.tick(NodeId(1), wall));
+        let mut clock_a = MatrixClock::new();
+        let mut clock_b = MatrixClock::new();
+        let a = clock_a.tick(NodeId(0), wall);
+        let b = clock_b.tick(NodeId(1), wall);
         assert_eq!(a.causal_cmp(&b), None);
         let c = clock_b.receive(NodeId(1), &a, wall);
         assert_eq!(a.causal_cmp(&c), Some(Ordering::Less));

@@ -165,8 +165,10 @@ mod tests {
     #[test]
     fn orders_causal_events_and_detects_concurrency() {
         let wall = LocalTime::default;
-        let (mut one, mut two) = (VectorClock::new(), VectorClock::new());
-        let (a, b) = (one.tick(NodeId(0), wall), two.tick(NodeId(1), wall));
+        let mut one = VectorClock::new();
+        let mut two = VectorClock::new();
+        let a = one.tick(NodeId(0), wall);
+        let b = two.tick(NodeId(1), wall);
         assert_eq!(a.causal_cmp(&b), None, "the events are concurrent");
         let c = two.receive(NodeId(1), &a, wall);
         assert_eq!(c.to_string(), "[n0:1, n1:2]");
@@ -182,7 +184,8 @@ mod tests {
             wire::decode(&wire::encode(&counts.to_vec()))
                 .expect("the entries should decode as a vector")
         };
-        let (one, two) = ((NodeId(1), 1), (NodeId(2), 1));
+        let one = (NodeId(1), 1);
+        let two = (NodeId(2), 1);
         let clock = VectorClock::new();
         assert!(clock.is_valid_timestamp(&vector(&[one, two]), 3));
         assert!(

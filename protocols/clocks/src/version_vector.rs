@@ -65,7 +65,9 @@ mod tests {
             writes.iter().for_each(|node| version.record_write(NodeId(*node)));
             version
         };
-        let (a, ab, aab) = (version(&[1]), version(&[1, 2]), version(&[2, 1, 1]));
+        let a = version(&[1]);
+        let ab = version(&[1, 2]);
+        let aab = version(&[2, 1, 1]);
         assert_eq!(a.compare(&ab), Some(Ordering::Less));
         assert_eq!(aab.compare(&ab), Some(Ordering::Greater));
         assert_eq!(version(&[2]).compare(&a), None);

@@ -68,12 +68,15 @@ pub struct Millis(pub i64);
 
 impl fmt::Display for Millis {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (sign, ns) = (if self.0 < 0 { "-" } else { "" }, self.0.unsigned_abs());
+        let sign = if self.0 < 0 { "-" } else { "" };
+        let ns = self.0.unsigned_abs();
         write!(f, "{sign}{}", ns / 1_000_000)?;
-        let (mut fraction, mut digits) = (ns % 1_000_000, 6);
+        let mut fraction = ns % 1_000_000;
+        let mut digits = 6;
         if fraction > 0 {
             while fraction % 10 == 0 {
-                (fraction, digits) = (fraction / 10, digits - 1);
+                fraction = fraction / 10;
+                digits = digits - 1;
             }
             write!(f, ".{fraction:0digits$}")?;
         }
@@ -89,7 +92,8 @@ mod tests {
     #[test]
     fn ignores_received_timestamps() {
         let local_time = LocalTime::from_nanos;
-        let (mut clock, me) = (WallClock::default(), NodeId(0));
+        let mut clock = WallClock::default();
+        let me = NodeId(0);
         let sent = WallClock::default().tick(NodeId(1), || local_time(1_000));
         let received = clock.receive(me, &sent, || local_time(700));
         assert_eq!(received, WallTime { time_ns: 700, node: me });

@@ -374,7 +374,8 @@ mod tests {
         let joined = receive(harness.boot(), 1, report(1, Bit::One));
         assert_eq!(joined, [broadcast_effect(report(1, Bit::One))]);
         assert_eq!(harness.request(Propose(Bit::Zero)).effects(), []);
-        let (disk, incarnation) = ((), 1);
+        let disk = ();
+        let incarnation = 1;
         harness.boot_with(Boot { disk, incarnation });
         assert_eq!(receive(&mut harness, 2, report(1, Bit::One)), []);
     }

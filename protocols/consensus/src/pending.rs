@@ -84,7 +84,8 @@ mod tests {
 
     #[test]
     fn behaves_like_a_vector() {
-        let (mut pending, mut reference) = (PendingRequests::new(), alloc::vec::Vec::new());
+        let mut pending = PendingRequests::new();
+        let mut reference = alloc::vec::Vec::new();
         for step in 0..500_u32 {
             let value = step * step % 23;
             assert_eq!(pending.contains(&value), reference.contains(&value));

@@ -144,7 +144,8 @@ impl<P: TimeoutPolicy> HeartbeatDetector<P> {
     /// Starts monitoring the initial members with the initial timeout, and sends the first heartbeat.
     fn on_boot(&mut self, incarnation: u32, fx: &mut impl Effects<Self>) {
         self.last_sent.incarnation = incarnation;
-        let (me, nodes) = (fx.me(), fx.nodes());
+        let me = fx.me();
+        let nodes = fx.nodes();
         for node in (0..nodes).map(NodeId) {
             self.peers.push(Peer {
                 last_heartbeat: None,

@@ -55,7 +55,8 @@ impl InterArrivalModel {
     /// deviation of the inter-arrival times.
     #[must_use]
     pub fn timeout(self, phi: u32, mean: SimDuration, sd: SimDuration) -> SimDuration {
-        let (mean, sd) = (u128::from(mean.as_nanos()), u128::from(sd.as_nanos()));
+        let mean = u128::from(mean.as_nanos());
+        let sd = u128::from(sd.as_nanos());
         let phi = phi.clamp(1, MAX_PHI);
         let ns = match self {
             InterArrivalModel::Normal => mean + u128::from(Z_PPM[phi as usize - 1]) * sd / PPM,

@@ -382,7 +382,8 @@ mod tests {
             TestHarness::new(AntiEntropy::new(settings, rounds).with_initial_update(data(1)));
         harness.as_node(NodeId(0), 9).env().choices =
             ChoiceSource::Keyed { key: DrawKey::new(1, Purpose::Choice), choice_count: 0 };
-        let (mut intervals, mut contacts) = (Vec::new(), 0);
+        let mut intervals = Vec::new();
+        let mut contacts = 0;
         let mut effects = harness.boot().effects();
         while let Some(interval) = effects.iter().find_map(|effect| match effect {
             Effect::Arm(RoundTimer::Round, interval) => Some(*interval),

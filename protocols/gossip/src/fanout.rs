@@ -69,7 +69,8 @@ fn sample_binomial_by_inversion<P: Protocol>(
     let random_bits = |fx: &mut _| u64::from(Effects::<P>::pick(fx, "fanout", 1 << 31));
     let uniform = random_bits(fx) << 33 | random_bits(fx) << 2;
     let mut term = power(failure_probability, trials);
-    let (mut cumulative, mut successes) = (term, 0);
+    let mut cumulative = term;
+    let mut successes = 0;
     while uniform >= cumulative && successes < trials {
         let ratio = odds * u128::from(trials - successes) / u128::from(successes + 1);
         // The terms eventually underflow to zero, which ends the search.
@@ -89,7 +90,8 @@ fn power(base: u64, exponent: u32) -> u64 {
         let product = (u128::from(a) * u128::from(b)) >> 64;
         u64::try_from(product).expect("the product of two fractions should be less than one")
     };
-    let (mut square, mut result) = (base, u64::MAX);
+    let mut square = base;
+    let mut result = u64::MAX;
     let mut remaining = exponent;
     while remaining > 0 {
         if remaining & 1 == 1 {

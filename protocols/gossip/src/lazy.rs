@@ -144,7 +144,8 @@ impl<P: Payload> Protocol for LazyProbabilistic<P> {
 
 impl<P: Payload> LazyProbabilistic<P> {
     fn on_data(&mut self, from: NodeId, data: Data<P>, fx: &mut impl Effects<Self>) {
-        let (id, seq) = (data.id, data.id.seq);
+        let id = data.id;
+        let seq = data.id.seq;
         // No correct sender reaches `u32::MAX`, and its successor would overflow.
         if seq == u32::MAX {
             return;
@@ -176,7 +177,8 @@ impl<P: Payload> LazyProbabilistic<P> {
 
     fn request_missing(&mut self, received: MsgId, fx: &mut impl Effects<Self>) {
         let LazyProbabilisticSettings { fanout, rounds, timeout, .. } = self.settings;
-        let (seq, sender) = (received.seq, self.sender_state(received));
+        let seq = received.seq;
+        let sender = self.sender_state(received);
         if seq < sender.next_seq {
             return;
         }
@@ -226,7 +228,8 @@ impl<P: Payload> LazyProbabilistic<P> {
     /// Delivers all pending messages from the sender of `id` up to sequence number `up_to`, skipping any gaps. Then
     /// delivers further pending messages until the next gap.
     fn deliver(&mut self, id: MsgId, up_to: u32, fx: &mut impl Effects<Self>) {
-        let (origin, sender) = (id.origin, self.sender_state(id));
+        let origin = id.origin;
+        let sender = self.sender_state(id);
         while let Some((seq, _)) = sender.pending.first()
             && (*seq == sender.next_seq || *seq <= up_to)
         {

@@ -256,8 +256,10 @@ impl<P: Payload> RumorMongering<P> {
     fn update_interest(&mut self, fx: &mut impl Effects<Self>) {
         let RumorSettings { loss_of_interest, k, .. } = self.settings;
         self.hot_rumors.retain_mut(|rumor| {
-            let (useful, unnecessary) = (rumor.had_useful_contact, rumor.had_unnecessary_contact);
-            (rumor.had_useful_contact, rumor.had_unnecessary_contact) = (false, false);
+            let useful = rumor.had_useful_contact;
+            let unnecessary = rumor.had_unnecessary_contact;
+            rumor.had_useful_contact = false;
+            rumor.had_unnecessary_contact = false;
             if useful && loss_of_interest == LossOfInterest::ResettingCounter {
                 rumor.counter = 0;
             }
@@ -424,7 +426,8 @@ mod tests {
         assert!(run_round(&mut harness, false) && run_round(&mut harness, true));
         // The rumor survives the first coin toss but not the second.
         harness.advance(SECOND).choices(&[3, 0]).timer(RoundTimer::Round);
-        let (id, from) = (data(0).id, NodeId(1));
+        let id = data(0).id;
+        let from = NodeId(1);
         let msg = RumorMessage::Feedback { id, already_known: true };
         harness.effects();
         harness.indication(Arrival { from, msg });

@@ -131,8 +131,10 @@ fn ratio_value(numerator: u64, denominator: u64) -> Option<MetricValue> {
 fn each_mutant_changes_only_its_metric() {
     // The sender multicasts and delivers in round 0, and the others deliver in round 1. Each of five nodes sends four
     // copies.
-    let (full_ratio, zero_residue, copies, rounds) =
-        (ratio_value(5, 5), ratio_value(0, 5), ratio_value(20, 5), Some(MetricValue::Integer(1)));
+    let full_ratio = ratio_value(5, 5);
+    let zero_residue = ratio_value(0, 5);
+    let copies = ratio_value(20, 5);
+    let rounds = Some(MetricValue::Integer(1));
     let baseline = [full_ratio, zero_residue, copies, rounds];
     assert_eq!(measure(Bug::None, 1, None), baseline);
     assert_eq!(

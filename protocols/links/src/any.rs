@@ -346,7 +346,8 @@ mod tests {
             ),
         ];
         for (config, (sent, on_message, on_ack)) in CONFIGS.into_iter().zip(expected) {
-            let (mut zero, mut one) = (new_harness(config, 0), new_harness(config, 1));
+            let mut zero = new_harness(config, 0);
+            let mut one = new_harness(config, 1);
             let to = Group::One(NodeId(1));
             let first = zero.request(Transmit { to, msg: 7 }).effects();
             assert_eq!(format_effects(&first), sent, "{config:?}");

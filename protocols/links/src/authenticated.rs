@@ -61,7 +61,8 @@ pub type MacTag = [u8; 16];
 impl<M> Sealed<M> {
     /// Applies a function to the inner message and keeps the tag.
     pub(super) fn map<N>(self, convert: impl FnOnce(M) -> N) -> Sealed<N> {
-        let (msg, tag) = (convert(self.msg), self.tag);
+        let msg = convert(self.msg);
+        let tag = self.tag;
         Sealed { msg, tag }
     }
 }
@@ -355,7 +356,8 @@ mod tests {
             assert_eq!(harness.indication(arrival).effects(), [], "{name}");
             assert_eq!(harness.marks(), ["forgery_rejected"], "{name}");
         }
-        let (from, msg) = (NodeId(1), authentic);
+        let from = NodeId(1);
+        let msg = authentic;
         let mut other_cluster =
             TestHarness::new(Authenticator::<u8>::new(Keyring::from_seed(43, NodeId(0))));
         assert_eq!(other_cluster.indication(Arrival { from, msg }).effects(), []);
@@ -370,7 +372,8 @@ mod tests {
             max_backlog: 3,
             congestion_control: CongestionControl::Disabled,
         };
-        let (from, to) = (NodeId(1), Group::One(NodeId(1)));
+        let from = NodeId(1);
+        let to = Group::One(NodeId(1));
         let ack = Frame::Ack(TransmissionId { incarnation: 0, seq: 0, attempt: 0 });
         let mut unauthenticated = TestHarness::new(ReliableLink::<u8>::new(config));
         unauthenticated.boot().request(Transmit { to, msg: 7 }).effects();
@@ -422,7 +425,8 @@ mod tests {
             harness.as_node(owner, 3).boot();
             harness
         };
-        let (to, from) = (Group::All, NodeId(1));
+        let to = Group::All;
+        let from = NodeId(1);
         let mut sender = boot(pre_shared_keyring(1, &[2, 1, 0]));
         let sent = sender.request(Transmit { to, msg: 7 }).effects();
         assert_eq!(sent.len(), 3);

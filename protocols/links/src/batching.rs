@@ -194,7 +194,8 @@ mod tests {
 
     #[test]
     fn delivers_each_message_of_a_batch() {
-        let (from, msg) = (NodeId(1), Batch(vec![7, 8]));
+        let from = NodeId(1);
+        let msg = Batch(vec![7, 8]);
         let effects = new_harness(3, 9).indication(Arrival { from, msg }).effects();
         let expected = [7, 8].map(|msg| Effect::Indicate(Arrival { from, msg }));
         assert_eq!(effects, expected);

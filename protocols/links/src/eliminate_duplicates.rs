@@ -74,10 +74,12 @@ impl<M: Payload> Protocol for EliminateDuplicates<M> {
         match event {
             Event::Boot(boot) => self.incarnation = boot.incarnation,
             Event::Request(Transmit { to, msg }) => {
-                let (me, env) = (fx.me(), fx.env());
+                let me = fx.me();
+                let env = fx.env();
                 for to in to.receivers(me, &env.overlay) {
                     let next_seq = self.next_seq.entry(to).or_insert(0);
-                    let (incarnation, seq) = (self.incarnation, *next_seq);
+                    let incarnation = self.incarnation;
+                    let seq = *next_seq;
                     *next_seq += 1;
                     let msg = msg.clone();
                     fx.send(to, Numbered { incarnation, seq, msg });

@@ -181,7 +181,9 @@ impl<M: Payload, Q: AtLeast<Reliable>> FifoLink<M, Q> {
     }
 
     fn on_send(&mut self, to: NodeId, msg: M, fx: &mut impl Effects<Self>) {
-        let (me, sender_incarnation, max_queued) = (fx.me(), self.incarnation, self.window);
+        let me = fx.me();
+        let sender_incarnation = self.incarnation;
+        let max_queued = self.window;
         if let Some(victim) = fx.env().adversary.forged_sender
             && to != me
         {
@@ -212,7 +214,8 @@ impl<M: Payload, Q: AtLeast<Reliable>> FifoLink<M, Q> {
         peer_incarnation: u32,
         fx: &mut impl Effects<Self>,
     ) {
-        let (me, sender_incarnation) = (fx.me(), self.incarnation);
+        let me = fx.me();
+        let sender_incarnation = self.incarnation;
         let outgoing = self.outgoing(from, me);
         if outgoing
             .receiver_incarnation
@@ -220,7 +223,8 @@ impl<M: Payload, Q: AtLeast<Reliable>> FifoLink<M, Q> {
         {
             return;
         }
-        (outgoing.receiver_incarnation, outgoing.next_seq) = (Some(peer_incarnation), 0);
+        outgoing.receiver_incarnation = Some(peer_incarnation);
+        outgoing.next_seq = 0;
         for msg in core::mem::take(&mut outgoing.queued) {
             if let Some(frame) = outgoing.next_frame(sender_incarnation, &msg) {
                 fx.send(from, frame);

@@ -212,7 +212,8 @@ impl<M: Payload, Q: Guarantee> Flooding<M, Q> {
 
     /// Records a copy. Returns whether it is the first copy of its message.
     fn record_copy(&mut self, copy: &Flooded<M>) -> bool {
-        let (key, seq) = (sequence_key(copy), copy.id.seq);
+        let key = sequence_key(copy);
+        let seq = copy.id.seq;
         let is_first_copy = self.seen.insert_bounded(key, seq, MAX_OUT_OF_ORDER);
         if is_first_copy && !key.neighbors_only && copy.ttl != Ttl::Unlimited {
             let recent = self.highest_ttls.entry(key).or_default();

@@ -165,7 +165,8 @@ mod tests {
     fn delivers_reordered_messages() {
         let mut harness = fixed_rto_harness();
         for seq in [1, 0, 2] {
-            let (id, msg) = (transmission_id(seq, 0), 70 + u16::try_from(seq).unwrap());
+            let id = transmission_id(seq, 0);
+            let msg = 70 + u16::try_from(seq).unwrap();
             let effects = harness.indication(arrival_from_peer(data_frame(id, 0, msg))).effects();
             assert_eq!(effects, [deliver_effect(msg), send_effect(1, Frame::Ack(id))]);
         }

@@ -223,7 +223,8 @@ mod tests {
     #[test]
     fn stops_only_on_ack_from_addressed_receiver() {
         let mut harness = new_harness(RetransmitUntil::Acked);
-        let (one, two) = (NodeId(1), NodeId(2));
+        let one = NodeId(1);
+        let two = NodeId(2);
         let to = Group::All;
         let first = harness.request(Transmit { to, msg: 7 }).effects();
         let expected = [

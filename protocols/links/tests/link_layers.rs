@@ -39,7 +39,8 @@ fn percent(p: u32) -> Probability {
 
 /// Returns a distribution of delays from 1 to 50 ms, which reorders most messages.
 fn reordering_delay() -> Sampler {
-    let (min, max) = (MS, SimDuration::from_millis(50));
+    let min = MS;
+    let max = SimDuration::from_millis(50);
     Delay::Uniform { min, max }.sampler().expect("the delay distribution should be valid")
 }
 
@@ -179,7 +180,9 @@ fn every_link_meets_its_guarantee() {
 fn transmission_and_ack_counts_match_theory() {
     for (p, permille) in [(10, 1_235), (20, 1_563), (50, 4_000_u64)] {
         for seeds in [1..=4, 5..=8_u64] {
-            let (mut messages, mut transmissions, mut acks) = (0, 0, 0);
+            let mut messages = 0;
+            let mut transmissions = 0;
+            let mut acks = 0;
             for seed in seeds.clone() {
                 let messages_per_run = 10_000;
                 let mut setup = Setup::new(2, seed);

@@ -101,7 +101,8 @@ fn violated_properties<Q: Guarantees, P: Node<Offers = Link<u8, Q>>>(
     let nodes = setup.nodes;
     let mut sim = Sim::new(setup, |_| program());
     let send = |msg| Transmit { to: Group::All, msg };
-    let (at, every) = (SimDuration::from_millis(1), SimDuration::from_millis(1));
+    let at = SimDuration::from_millis(1);
+    let every = SimDuration::from_millis(1);
     let until = at.saturating_add(every.saturating_mul(u64::from(MIN_SENDS)));
     sim.add_job(Job {
         at,
@@ -113,7 +114,8 @@ fn violated_properties<Q: Guarantees, P: Node<Offers = Link<u8, Q>>>(
     for (at, msg) in [(500, 8), (501, 9)] {
         sim.request(SimDuration::from_millis(at), NodeId(0), send(msg));
     }
-    let (overlay, second) = (Overlay::complete(nodes), SimDuration::from_secs(1));
+    let overlay = Overlay::complete(nodes);
+    let second = SimDuration::from_secs(1);
     for info in Q::GUARANTEED {
         let property = checker::<u8, Q>(info.name, &overlay)
             .expect("every guaranteed property should have a checker");
@@ -261,7 +263,8 @@ fn dropping_reordered_messages_violates_reliable_delivery() {
         [""; 0],
         "constant delays do not reorder messages"
     );
-    let (min, max) = (SimDuration::from_millis(1), SimDuration::from_millis(50));
+    let min = SimDuration::from_millis(1);
+    let max = SimDuration::from_millis(50);
     setup.network.default_channel.latency = Delay::Uniform { min, max }.sampler().unwrap();
     assert_eq!(violated_properties(setup, AckAndDropLink::default), ["reliable_delivery"]);
 }

@@ -147,7 +147,8 @@ impl<Q: Guarantees> CrashFixture<Q> {
         self.observe(&Observation::Crashed(NodeId(1)));
         self.now += 1;
         self.observe(&Observation::Recovered(NodeId(1)));
-        (self.harnesses[1], self.timers[1]) = (link_harness(self.config, 1), None);
+        self.harnesses[1] = link_harness(self.config, 1);
+        self.timers[1] = None;
         let boot = Boot { disk: self.disk.clone(), incarnation: self.incarnations };
         self.incarnations += 1;
         self.harnesses[1].boot_with(boot);

@@ -131,7 +131,8 @@ impl<M: Payload, Q: AtLeast<FairLoss>> Producer<M, Q> {
         while self.available_slots() > 0
             && let Some((id, _)) = self.unsent.front()
         {
-            let (id, count) = (*id, self.next_batch_len());
+            let id = *id;
+            let count = self.next_batch_len();
             if count == 0 {
                 return;
             }

@@ -137,7 +137,8 @@ impl<'de> Deserialize<'de> for Publish {
                     let field = fields.next_element()?;
                     field.ok_or_else(|| A::Error::custom("truncated message"))
                 }
-                let (key, priority) = (next_field(&mut fields)?, next_field(&mut fields)?);
+                let key = next_field(&mut fields)?;
+                let priority = next_field(&mut fields)?;
                 let flags: u8 = next_field(&mut fields)?;
                 if flags & !(FLAG_POISON | FLAG_PROPERTIES | FLAG_BODY) != 0 {
                     return Err(A::Error::custom("message has unknown flags"));

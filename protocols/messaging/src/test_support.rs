@@ -26,7 +26,8 @@ pub(super) fn booted<P: Protocol>(layer: P) -> TestHarness<P> {
 
 /// Boots the second incarnation of `layer` from `disk`.
 pub(super) fn restarted<P: Protocol>(layer: P, disk: P::Disk) -> TestHarness<P> {
-    let (mut harness, incarnation) = (TestHarness::new(layer), 1);
+    let mut harness = TestHarness::new(layer);
+    let incarnation = 1;
     harness.boot_with(Boot { disk, incarnation });
     harness
 }

@@ -37,7 +37,8 @@ fn publish() -> Publish {
 }
 
 fn send_effects(seq: u32) -> [Effect<TestProducer>; 2] {
-    let (id, publish) = (id(seq), publish());
+    let id = id(seq);
+    let publish = publish();
     let msg = Either::Left(ProducerMessage::Publish { id, publish });
     [send(NodeId(1), msg), Effect::Arm(SendTimer(id), RETRY)]
 }
@@ -124,7 +125,8 @@ fn effect_order(strategy: PublishStrategy) -> [Vec<char>; 2] {
 
 #[test]
 fn strategy_determines_order_of_change_and_event() {
-    let (change_first, event_first) = (vec!['w', 'c', 'm'], vec!['m']);
+    let change_first = vec!['w', 'c', 'm'];
+    let event_first = vec!['m'];
     let sent = vec!['w'];
     assert_eq!(effect_order(PublishStrategy::Outbox), [change_first.clone(), sent]);
     assert_eq!(effect_order(PublishStrategy::StateFirst), [change_first, vec![]]);
@@ -134,7 +136,8 @@ fn strategy_determines_order_of_change_and_event() {
 #[test]
 fn outbox_is_published_after_restart() {
     let mut disk = Outbox::default();
-    let (id, event) = (id(0), Some(publish()));
+    let id = id(0);
+    let event = Some(publish());
     disk.apply(OutboxWrite::Changed { id, event });
     let effects = restarted(TestProducer::new(SETTINGS), disk).effects();
     assert_eq!(effects[0], Effect::Indicate(MessageEvent::Committed(id)));

@@ -253,7 +253,8 @@ mod tests {
     #[test]
     fn undecided_transaction_aborts_after_restart() {
         for decided in [None, Some(Commit)] {
-            let (mut disk, event) = (Outbox::default(), Publish::with_key("ann"));
+            let mut disk = Outbox::default();
+            let event = Publish::with_key("ann");
             disk.apply(OutboxWrite::Started { id: id(0), event });
             if let Some(decision) = decided {
                 disk.apply(OutboxWrite::Decided(id(0), decision));
@@ -284,7 +285,8 @@ mod tests {
         );
         assert_eq!(receive(&mut harness, PRODUCER, 0, prepare()), [], "a stale Prepare is ignored");
         let mut disk = Outbox::default();
-        let (id, key) = (id(0), Text::from("ann"));
+        let id = id(0);
+        let key = Text::from("ann");
         disk.apply(OutboxWrite::Prepared { id, key });
         let (mut harness, _) = boot_node(DATABASE, disk);
         assert_eq!(receive(&mut harness, PRODUCER, 1, prepare()), []);

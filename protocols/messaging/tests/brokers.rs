@@ -39,7 +39,8 @@ trait Model {
 
 /// Asserts that the model reproduces every experiment, except those that demonstrate a documented difference.
 fn replay<M: Model>(recording: &str, min_agreeing: usize, new_model: impl Fn(&str) -> M) {
-    let (mut failures, mut agreeing) = (Vec::new(), 0);
+    let mut failures = Vec::new();
+    let mut agreeing = 0;
     for line in recording.lines() {
         let [name, protocol, steps] = line.split('\t').collect::<Vec<_>>()[..] else {
             panic!("malformed experiment: {line}");
@@ -271,7 +272,8 @@ impl<P: Layers<TopicsSettings>> TopicsModel<P> {
 
     /// Exchanges messages until no node has effects, starting with `first`. Returns the outcome.
     fn settle(&mut self, first: NodeId, is_boot: bool) -> String {
-        let (mut confirm, mut deliveries) = ("", Vec::new());
+        let mut confirm = "";
+        let mut deliveries = Vec::new();
         let mut effects: VecDeque<_> =
             self.node(first).harness.effects().into_iter().map(|it| (first, it)).collect();
         // A client repeats its last indication at startup, which is not a delivery by the broker.
@@ -323,7 +325,8 @@ impl<P: Layers<TopicsSettings>> Model for TopicsModel<P> {
                 if kind == "C" {
                     node.incarnation += 1;
                     node.harness.layer = node.initial_state.clone();
-                    let (disk, incarnation) = (node.disk.clone(), node.incarnation);
+                    let disk = node.disk.clone();
+                    let incarnation = node.incarnation;
                     node.harness.boot_with(Boot { disk, incarnation });
                 }
                 return self.settle(id, true);

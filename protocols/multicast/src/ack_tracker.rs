@@ -74,7 +74,8 @@ impl<P: Payload> AckTracker<P> {
             return None;
         }
         self.delivered.insert(id);
-        let (origin, payload) = (id.origin, self.pending.remove(&id)?.payload);
+        let origin = id.origin;
+        let payload = self.pending.remove(&id)?.payload;
         Some(Deliver { origin, payload })
     }
 

@@ -93,7 +93,8 @@ impl<P: Payload, G: AtLeast<BestEffort>> LazyMulticast<P, G> {
     }
 
     fn on_data(&mut self, from: NodeId, data: DataMessage<P>, fx: &mut impl Effects<Self>) {
-        let (me, origin) = (fx.me(), data.id.origin);
+        let me = fx.me();
+        let origin = data.id.origin;
         if !self.delivered.insert(data.id) {
             return;
         }

@@ -67,7 +67,8 @@ impl<P: Payload, G: AtLeast<BestEffort>> Protocol for UniformMajorityAck<P, G> {
 
 impl<P: Payload, G: AtLeast<BestEffort>> UniformMajorityAck<P, G> {
     fn on_data(&mut self, from: NodeId, data: DataMessage<P>, fx: &mut impl Effects<Self>) {
-        let (id, nodes) = (data.id, fx.nodes());
+        let id = data.id;
+        let nodes = fx.nodes();
         if self.acks.acknowledge(from, &data) {
             fx.request(Multicast(data));
         }

@@ -105,7 +105,8 @@ fn signed_echo(f: u32, scheme: SignatureScheme) -> SignedEcho<Text> {
 fn consistency_holds_with_fewer_than_a_third_byzantine() {
     let behaviors =
         [equivocate(&[]), equivocate(&[1]), equivocate(&[2, 3]), silent(&[1]), silent(&[1, 2])];
-    let (mut all_delivered, mut none_delivered) = (0, 0);
+    let mut all_delivered = 0;
+    let mut none_delivered = 0;
     for (nodes, f, byzantine_nodes) in [(4, 1, &[0][..]), (7, 2, &[0, 5])] {
         for behavior in &behaviors {
             let cluster = Cluster { nodes, byzantine_nodes, behavior };
@@ -283,7 +284,8 @@ fn real_signatures_change_only_byte_counts() {
             .map(|scheme| cluster.run(seed, || signed_echo(1, scheme)));
         assert_eq!(symbolic.violations, [""; 0]);
         assert_eq!(real.violations, [""; 0]);
-        let (symbolic_outcome, real_outcome) = (symbolic.outcome, real.outcome);
+        let symbolic_outcome = symbolic.outcome;
+        let real_outcome = real.outcome;
         assert_eq!(symbolic_outcome.counters.messages, real_outcome.counters.messages);
         assert_eq!(symbolic_outcome.counters.indications, real_outcome.counters.indications);
         // Two signature checks fail. The sender rejects the signature of node 3, which signed "no". Node 3 rejects the

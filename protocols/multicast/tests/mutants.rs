@@ -50,7 +50,8 @@ impl Protocol for Mutant {
                 fx.request(request);
             }
             Event::Indication(delivery) => {
-                let (me, from_other) = (fx.me(), delivery.origin != fx.me());
+                let me = fx.me();
+                let from_other = delivery.origin != fx.me();
                 match self.bug {
                     Bug::DropsDelivery if me == NodeId(2) && from_other && !self.done => {
                         self.done = true

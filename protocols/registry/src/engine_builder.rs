@@ -233,7 +233,8 @@ pub(crate) fn assemble_engine<'s, R: RunnableSpec>(
         let node_behaviors = behaviors.get(&node).cloned().unwrap_or_default();
         Byzantine::new(spec.clone().layers(node), node_behaviors)
     };
-    let (links, keys) = (experiment.links, Rc::clone(&experiment.keys));
+    let links = experiment.links;
+    let keys = Rc::clone(&experiment.keys);
     build_simulation(experiment, requests, properties, move |node| {
         layers(node).over::<AnyLink<_, R::Links>>(match links {
             Links { link, flooding: None } => AnyLink::new(link, keys(node)),

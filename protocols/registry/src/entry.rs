@@ -162,13 +162,15 @@ impl RegistryEntry {
         }
         let links = LinkGuarantee::ALL.into_iter().find(|it| it.name() == declared.links);
         self.required_links = links.expect("the declared links should be a guarantee");
-        (self.marks, self.declared_message_kinds) = (declared.marks, declared.message_kinds);
+        self.marks = declared.marks;
+        self.declared_message_kinds = declared.message_kinds;
         self.operations = declared.operations.unwrap_or(self.operations);
     }
 
     /// Panics if a name is ambiguous or unknown.
     fn validate(&self) {
-        let (info, protocol) = (self.info, self.info.name);
+        let info = self.info;
+        let protocol = self.info.name;
         assert!(!protocol.is_empty(), "`ProtocolInfo::name` must be set");
         for Metric { name, .. } in &self.metrics {
             assert!(
@@ -202,7 +204,8 @@ impl RegistryEntry {
             return Some((self.configure)(self.clone(), arguments));
         };
         let mut selected = select(arguments)?;
-        (selected.entry.selector, selected.entry.family) = (self.selector, self.family);
+        selected.entry.selector = self.selector;
+        selected.entry.family = self.family;
         Some(selected)
     }
 

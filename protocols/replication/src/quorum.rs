@@ -352,7 +352,8 @@ impl<V: Payload, Q: AtLeast<Reliable>> QuorumRegister<V, Q> {
         match self.settings.targets {
             RequestTargets::All => fx.send(Group::All, msg),
             RequestTargets::Quorum => {
-                let (me, others) = (fx.me(), quorum_size(quorum, fx.nodes()) - 1);
+                let me = fx.me();
+                let others = quorum_size(quorum, fx.nodes()) - 1;
                 fx.send(me, msg.clone());
                 send_to_random_peers(fx, others, &msg);
             }
@@ -522,7 +523,8 @@ mod tests {
     #[test]
     fn replica_keeps_newest_value_despite_reordering() {
         let mut harness = TestHarness::new(Replica::new(SETTINGS));
-        let (old, new) = (versioned(2, 1, 'a'), versioned(2, 2, 'b'));
+        let old = versioned(2, 1, 'a');
+        let new = versioned(2, 2, 'b');
         let stored = |phase_id| {
             let to = NodeId(1).into();
             let msg = Message::StoreAck(phase_id);

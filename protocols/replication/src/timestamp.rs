@@ -106,7 +106,8 @@ mod tests {
         ] {
             assert_eq!(Timestamp::Wall { time_ns, writer }.to_string(), text);
         }
-        let (time_ns, count) = (1_000_000, 2);
+        let time_ns = 1_000_000;
+        let count = 2;
         assert_eq!(Timestamp::Hybrid { time_ns, count, writer }.to_string(), "1ms+2/n1");
     }
 }

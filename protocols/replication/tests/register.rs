@@ -253,7 +253,8 @@ fn convergence_deadline_starts_at_last_write() {
         }
         harness
     };
-    let (on_time, late) = ([(1, 0), (2, 1), (11, 2)], [(1, 0), (2, 1), (12, 2)]);
+    let on_time = [(1, 0), (2, 1), (11, 2)];
+    let late = [(1, 0), (2, 1), (12, 2)];
     assert!(matches!(harness(&on_time).finish(50, true), CheckResult::Held(_)));
     assert!(matches!(harness(&late).finish(50, true), CheckResult::Violated(_)));
     assert!(matches!(harness(&on_time[..2]).finish(10, false), CheckResult::Pending(_)));

@@ -225,7 +225,8 @@ impl<S: Service, Q: AtLeast<FairLoss>> ReplicatedServer<S, Q> {
         }
         if index.saturating_sub(self.snapshot_index) >= self.snapshot_interval {
             self.snapshot_index = index;
-            let (last_index, state) = (index, wire::encode(&self.state));
+            let last_index = index;
+            let state = wire::encode(&self.state);
             fx.request(Either::Left(LogRequest::Compact { last_index, state }));
         }
     }

@@ -195,7 +195,9 @@ impl<S: Service> ServerState<S> {
         self.effect_count += 1;
         self.collect_garbage(&commit);
         if commit.store_reply {
-            let (key, executed_at, reply) = (&commit.key, commit.executed_at, reply.clone());
+            let key = &commit.key;
+            let executed_at = commit.executed_at;
+            let reply = reply.clone();
             let session = self.session(key);
             if key.incarnation == session.incarnation {
                 let record = CompletionRecord { reply, executed_at };

@@ -188,7 +188,8 @@ fn hedging_calls_second_server_and_cancels_slower_request() {
     let until_first_timeout = arm_attempt_timer(1, SimDuration::from_millis(45));
     assert_eq!(hedged, [send(1, request(1, 2)), until_first_timeout]);
     let final_effects = receive(&mut client, 1, reply(1, 2, success(1)));
-    let (call_id, key) = (call_id(1), key(1));
+    let call_id = call_id(1);
+    let key = key(1);
     assert!(final_effects.contains(&send(0, Message::Cancel { call_id, key })));
     assert!(final_effects.contains(&ended_effect(
         1,
@@ -489,7 +490,8 @@ fn full_server_sheds_load_and_queued_jobs_can_be_canceled() {
     assert!(matches!(next[..], [Effect::Persist(_), _, _, Effect::Arm(Timer::Cpu(2), _)]));
     assert_eq!(receive(&mut server, 2, request(3, 2)), [], "the retry is queued");
     assert_eq!(server.marks(), ["load_shed"]);
-    let (call_id, key) = (call_id(3), key(3));
+    let call_id = call_id(3);
+    let key = key(3);
     assert_eq!(receive(&mut server, 2, Message::Cancel { call_id, key }), []);
     assert_eq!(server.marks(), ["call_canceled"]);
     assert_eq!(server.layer.in_flight(), 1);
@@ -597,7 +599,8 @@ fn server_replies_to_every_waiter_of_a_call() {
     shared_server.as_node(NodeId(0), 3).choices(&[7]).boot();
     receive(&mut shared_server, 1, request(1, 1));
     receive(&mut shared_server, 2, request(1, 1));
-    let (call_id, key) = (call_id(1), key(1));
+    let call_id = call_id(1);
+    let key = key(1);
     let cancel = Message::Cancel { call_id, key };
     assert_eq!(receive(&mut shared_server, 1, cancel), [], "the other caller is still waiting");
     let effects = shared_server.timer(Timer::Cpu(1)).effects();

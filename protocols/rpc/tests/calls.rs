@@ -261,7 +261,8 @@ fn every_property_has_a_mutant() {
 /// Returns a scenario in which three clients make 12 calls each on a highly unreliable network.
 fn unreliable_network_scenario(seed: u64, protocol: &str, faults: &str) -> String {
     let mut rng = ChaCha8Rng::seed_from_u64(seed);
-    let (loss, duplicate) = (rng.random_range(0..=40), rng.random_range(0..=40));
+    let loss = rng.random_range(0..=40);
+    let duplicate = rng.random_range(0..=40);
     let latency = match rng.random_range(0..3) {
         0 => "Fixed(\"10ms\")",
         1 => "Uniform(min: \"1ms\", max: \"60ms\")",
@@ -307,7 +308,8 @@ fn random_faults(seed: u64) -> String {
     rng.set_stream(1);
     let mut text = String::new();
     if rng.random() {
-        let (start_ms, duration_ms) = (rng.random_range(0..400), rng.random_range(1..=1_000));
+        let start_ms = rng.random_range(0..400);
+        let duration_ms = rng.random_range(1..=1_000);
         write!(
             text,
             "Partition(groups: [[0, 1], [2, 3]], at: \"{start_ms}ms\", until: \"{}ms\"), ",
@@ -454,8 +456,8 @@ fn check_bounded_memory(calls: u64) {
         match &sim.node(node).0 {
             Either::Left(client) => assert_eq!(client.in_flight(), 0),
             Either::Right(server) => {
-                let (in_flight, retained_replies) =
-                    (server.in_flight(), server.completion_record_count());
+                let in_flight = server.in_flight();
+                let retained_replies = server.completion_record_count();
                 assert_eq!(in_flight, 0);
                 // For each client, the server retains the last reply and any replies that the client has not yet
                 // acknowledged.

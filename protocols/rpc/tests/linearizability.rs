@@ -117,7 +117,8 @@ fn random_history<S: RandomService>(rng: &mut ChaCha8Rng, max_calls: u64) -> Vec
         })
         .collect();
     order.sort();
-    let (mut state, mut replies) = (S::State::default(), vec![None; requests.len()]);
+    let mut state = S::State::default();
+    let mut replies = vec![None; requests.len()];
     for (_, index) in order {
         let is_executed = rng.random_range(0..12) > 0;
         let reply =
@@ -289,7 +290,8 @@ fn finds_stale_read_among_many_pending_writes() {
     let put = |value: u64| KeyValueRequest::Put("k".into(), value.to_string().as_str().into());
     let pending = (0..30).map(|at| call(put(at), at, Response::Pending));
     let mut history: Vec<_> = pending.collect();
-    let (stored, get) = (KeyValueReply::Stored(1), KeyValueRequest::Get("k".into()));
+    let stored = KeyValueReply::Stored(1);
+    let get = KeyValueRequest::Get("k".into());
     history.push(call(put(30), 30, Response::Returned(31, stored)));
     history.push(call(get, 32, Response::Returned(33, KeyValueReply::Absent)));
     let Verdict::NotLinearizable(counterexample) = check(&history, MAX_STEPS) else {
@@ -308,7 +310,8 @@ fn long_history<S: RandomService>(
     lossy: bool,
     with_hints: bool,
 ) -> Vec<Operation<S>> {
-    let (mut calls, mut order) = (Vec::new(), Vec::new());
+    let mut calls = Vec::new();
+    let mut order = Vec::new();
     for index in 0..count {
         let invoked_at = index * 100 + rng.random_range(0..100);
         let duration = rng.random_range(1..=200 * concurrency);
@@ -328,7 +331,8 @@ fn long_history<S: RandomService>(
         order.push((*linearized_at, index));
     }
     order.sort();
-    let (mut state, mut replies) = (S::State::default(), vec![None; calls.len()]);
+    let mut state = S::State::default();
+    let mut replies = vec![None; calls.len()];
     let mut hint = vec![Operation::<S>::NO_HINT; calls.len()];
     for (_, index) in order {
         let is_response_lost = lossy && rng.random_range(0..20) == 0;

@@ -200,7 +200,8 @@ impl CriticalPath {
 
     fn on_call(&mut self, call: &Reported<CallSpan>) {
         let caller = self.services.get(&call.node).map_or("", Text::as_str);
-        let (span, [from, until]) = (&call.span, self.window);
+        let span = &call.span;
+        let [from, until] = self.window;
         let at = start(call, span.total).since(SimTime::ZERO);
         if from.is_some_and(|from| at < from) || until.is_some_and(|until| at >= until) {
             return;
@@ -291,8 +292,10 @@ impl CallTree<'_> {
 
     /// Describes a last attempt that no server finished.
     fn add_unanswered(&mut self, call: &Reported<CallSpan>, host: NodeId, depth: usize) {
-        let (span, name) = (&call.span, (self.name)(host));
-        let (started, ended) = (start(call, span.total), call.end.at);
+        let span = &call.span;
+        let name = (self.name)(host);
+        let started = start(call, span.total);
+        let ended = call.end.at;
         let mut outages = self.outages.get(&host).into_iter().flatten();
         let state = match outages.any(|it| it.start <= ended && started < it.end) {
             true => "was down",
@@ -306,7 +309,8 @@ impl CallTree<'_> {
     }
 
     fn add_call(&mut self, call: &Reported<CallSpan>, depth: usize) {
-        let (span, spans) = (&call.span, self.spans);
+        let span = &call.span;
+        let spans = self.spans;
         let edge = format!("{} → {}", (self.name)(call.node), span.endpoint.as_str());
         let attempts = match span.attempts {
             0 => ", never sent".to_owned(),
@@ -351,8 +355,8 @@ impl CallTree<'_> {
     /// Describes an attempt that a server finished, and the calls of that server.
     fn add_attempt(&mut self, served: &Reported<ServerSpan>, prefix: &str, depth: usize) {
         let spans = self.spans;
-        let (server, ServerSpan { status, total, queue, service, .. }) =
-            ((self.name)(served.node), &served.span);
+        let server = (self.name)(served.node);
+        let ServerSpan { status, total, queue, service, .. } = &served.span;
         let parts = [
             ("queue", *queue, format!("in the queue of {server}")),
             ("service", *service, format!("of service time at {server}")),

@@ -96,7 +96,9 @@ impl Task {
     }
 
     const fn jump(&mut self, address: usize) {
-        (self.pc, self.is_started, self.is_serialized) = (address, false, false);
+        self.pc = address;
+        self.is_started = false;
+        self.is_serialized = false;
     }
 }
 
@@ -111,7 +113,9 @@ impl Handler for Interpreter {
         mut job: JobContext<'_, Self>,
         fx: &mut impl Effects<P>,
     ) -> Action<Self> {
-        let (graph, service, state) = (&*self.graph, self.service, &mut self.state);
+        let graph = &*self.graph;
+        let service = self.service;
+        let state = &mut self.state;
         let mut run = Run { graph, service, state, task, job: &mut job };
         if run.task.is_started || result.is_some() {
             run.finish_instruction(fx.me(), result);
@@ -198,7 +202,8 @@ impl<'a> Run<'a, '_> {
         &mut self,
         fx: &mut impl Effects<P>,
     ) -> Option<Action<Interpreter>> {
-        let (program, key) = (&self.graph.programs[self.task.program], self.job.request.key);
+        let program = &self.graph.programs[self.task.program];
+        let key = self.job.request.key;
         let Instruction { op, subcall, .. } = self.instruction();
         let subcall = self.job.key.subcall.wrapping_add(*subcall);
         let mut result = None;
@@ -303,10 +308,10 @@ impl<'a> Run<'a, '_> {
 
     /// Handles the result of the current instruction, and selects the next one.
     fn finish_instruction(&mut self, me: NodeId, result: Option<CallResult<Reply>>) {
-        let (program, Instruction { op, on_error, .. }) =
-            (&self.graph.programs[self.task.program], self.instruction());
-        let (task, store) =
-            (&mut *self.task, NodeId(self.graph.services[self.service].nodes.start));
+        let program = &self.graph.programs[self.task.program];
+        let Instruction { op, on_error, .. } = self.instruction();
+        let task = &mut *self.task;
+        let store = NodeId(self.graph.services[self.service].nodes.start);
         let may_have_effect =
             matches!(op, Op::Call { .. } | Op::Fork { .. } | Op::Execute(Operation::Write));
         task.has_effect |=
@@ -368,15 +373,16 @@ impl<'a> Run<'a, '_> {
                 | Op::Coalesce(label)
                 | Op::Fork { join: label, .. } = op
                 {
-                    (task.data.size, next) = (task.data.size.max(size), program.address(*label));
+                    task.data.size = task.data.size.max(size);
+                    next = program.address(*label);
                 }
             }
             (Some(error), _) => {
                 // Another attempt holds the claim, so the call may have an effect.
                 let is_known =
                     !matches!(error, CallResult::Success(Reply::InProgress) | CallResult::Unknown);
-                (task.error, next) =
-                    (is_known.then(|| Box::new(error)), program.address(*on_error));
+                task.error = is_known.then(|| Box::new(error));
+                next = program.address(*on_error);
             }
         }
         task.jump(next);

@@ -27,7 +27,8 @@ pub(super) fn sample<P: Protocol>(keys: Keys, fx: &mut impl Effects<P>) -> u64 {
     reason = "x is between 0 and `count`"
 )]
 fn zipf(count: u32, exponent_permille: u32, uniform: &mut impl FnMut() -> f64) -> u32 {
-    let (s, n) = (f64::from(exponent_permille) / 1000.0, f64::from(count));
+    let s = f64::from(exponent_permille) / 1000.0;
+    let n = f64::from(count);
     let power = |base: f64, exponent: f64| exp(exponent * ln(base));
     let area = match exponent_permille {
         1000 => 1.0 + ln(n),

@@ -152,7 +152,8 @@ impl Protocol for QueueLayer {
             Event::Request(Either::Left(datagram)) => return fx.request(datagram),
             Event::Indication(datagram) => return fx.indicate(Either::Left(datagram)),
             Event::Boot(Boot { disk, incarnation }) => {
-                (self.incarnation, self.contents) = (incarnation, disk.contents);
+                self.incarnation = incarnation;
+                self.contents = disk.contents;
                 (Event::Boot(Boot { disk: disk.store, incarnation }), None)
             }
             Event::Timer(timer) => (Event::Timer(timer), None),
@@ -176,10 +177,8 @@ impl Protocol for QueueLayer {
         let Some(broker) = &mut self.broker else {
             return;
         };
-        let (is_timeout, fx) = (
-            matches!(event, Event::Timer(_)),
-            &mut BrokerEffects { contents: &self.contents, content, fx },
-        );
+        let is_timeout = matches!(event, Event::Timer(_));
+        let fx = &mut BrokerEffects { contents: &self.contents, content, fx };
         broker.on(event, fx);
         // After a timeout, the broker presumes that its consumer is dead, and would hold back all other messages.
         if is_timeout {

@@ -126,7 +126,8 @@ fn sweep_varies_a_service_setting_and_measures_a_labeled_metric() {
         r#"services: {"api": (on: {"get": [Cpu("1ms")]})}, workload: [(every: "10ms", count: 12, do: Call("api"))],
         sweep: (vary: {"services.api.replicas": [1, 2, 4]}, seeds: 1, measure: ["served(api.0)"])"#,
     );
-    let (mut sources, entries) = (Sources::new(), builtin_registry().entries());
+    let mut sources = Sources::new();
+    let entries = builtin_registry().entries();
     let file = sources.add("services.ron", text);
     let plan = sweep::plan(&mut sources, file, &Overrides::default(), &[None], entries);
     let plan = plan.unwrap_or_else(|diagnostics| panic!("{diagnostics:?}"));
@@ -162,6 +163,7 @@ fn memory_is_independent_of_run_length() {
         let (metric, _) = scenario.parse_metric("max(memory)").expect("the metric should exist");
         run.metrics.evaluate(&metric).expect("the memory should be measured").to_f64()
     };
-    let (short, long) = (peak_bytes(3), peak_bytes(30));
+    let short = peak_bytes(3);
+    let long = peak_bytes(30);
     assert!(long < 1.5 * short, "the largest node grew from {short} to {long} bytes");
 }

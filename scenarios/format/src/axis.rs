@@ -79,7 +79,8 @@ fn split_unquoted_items(raw: RawRon<'_>) -> Vec<RawRon<'_>> {
     let mut start = 0;
     for part in raw.text.split(',') {
         let range = trimmed_range(part);
-        let (begin, end) = (start + range.start, start + range.end);
+        let begin = start + range.start;
+        let end = start + range.end;
         let text = &raw.text[begin..end];
         let is_name = text.starts_with(|c: char| c.is_alphabetic() || c == '_')
             && !matches!(text, "true" | "false");
@@ -247,7 +248,8 @@ impl AxisParser<'_> {
     fn parse_bounds(&self, raw: RawRon<'_>, text: &str) -> Option<(Quantity, Quantity)> {
         self.cx.check_range_notation(raw.span, text)?;
         let (first, rest) = text.split_once("..")?;
-        let (first, rest) = (first.trim(), rest.trim());
+        let first = first.trim();
+        let rest = rest.trim();
         if rest.is_empty() || rest == "=" {
             let label = "missing upper bound";
             let help = (format!("add the last value: `{first}..=1024`"), format!("{first}..=1024"));
@@ -274,7 +276,8 @@ impl AxisParser<'_> {
             _ => {}
         }
         let terms: Vec<f64> = preceding.iter().copied().chain([first]).collect();
-        let (start, second) = (terms[0], terms[1]);
+        let start = terms[0];
+        let second = terms[1];
         let is_exact =
             |decimals: &usize| terms.iter().all(|it| round_decimals(*it, *decimals) == *it);
         let add = Step::Add {
@@ -322,7 +325,8 @@ impl AxisParser<'_> {
                 self.error(*raw, &title, &label, None)
             }
         };
-        let ((first, unit), (last, last_unit)) = (number(from)?, number(to)?);
+        let (first, unit) = number(from)?;
+        let (last, last_unit) = number(to)?;
         if unit != last_unit {
             let label = "the bounds have different units";
             return self.error(raw, "invalid axis bounds", label, None);

@@ -122,7 +122,8 @@ pub(super) fn warn_if_after_stop(f: &mut Fields<'_>, scenario: &Scenario, stop: 
 
 /// Checks that the topology and the routing let the protocol reach the nodes that it addresses.
 pub(super) fn check_reachability(f: &mut Fields<'_>, scenario: &Scenario) {
-    let (graph, span) = (&scenario.overlay, f.span_of("topology"));
+    let graph = &scenario.overlay;
+    let span = f.span_of("topology");
     if graph.is_complete() {
         if scenario.has_detours() && graph.nodes() > ROUTED_COMPLETE_NODES_MAX {
             let title = format!(
@@ -182,7 +183,8 @@ pub(super) fn check_lossy_faults(f: &Fields<'_>, links: LinkSpec, faults: &[Faul
 
 /// Rejects a message kind that a script or a Byzantine behavior names but that no message has.
 pub(super) fn check_message_kinds(f: &mut Fields<'_>, scenario: &Scenario) {
-    let (network, spans) = (&scenario.network, &scenario.spans);
+    let network = &scenario.network;
+    let spans = &scenario.spans;
     let delivered =
         network.delivery_script.iter().flatten().map(|it| (spans.deliver, &it.message.kind, true));
     let late = network.delayed_messages.iter().map(|it| (spans.late, &it.message.kind, true));

@@ -39,7 +39,8 @@ fn build_scenario(path: &str, option: &str, mut field: String) -> String {
     if field.starts_with("topology") {
         field += ",\n    routing: Flooding";
     }
-    let (mut workload, mut stop) = ("", "");
+    let mut workload = "";
+    let mut stop = "";
     if !field.starts_with("workload") {
         workload = "    workload: [(at: \"1ms\", node: 0, do: Multicast(\"hello\"))],\n";
     }

@@ -358,7 +358,8 @@ impl FaultKind {
                 (traits.makes_node_faulty, traits.stays_in_schedule) = (true, true)
             }
             FaultKind::LostWrites { .. } | FaultKind::TornWrite { .. } => {
-                (traits.loses_writes, traits.stays_in_schedule) = (true, true);
+                traits.loses_writes = true;
+                traits.stays_in_schedule = true;
             }
             FaultKind::Leave { .. }
             | FaultKind::Join { .. }
@@ -610,7 +611,8 @@ pub(super) fn parse_faults(
     let texts = f.item_lines("faults");
     let entries = f.retained_indices("faults").zip(texts);
     for (fault, (index, text)) in faults.iter_mut().zip(entries) {
-        (fault.index, fault.text) = (index, text);
+        fault.index = index;
+        fault.text = text;
     }
     check_behavior_limits(f, &faults);
     check_chaos_is_last(f, &faults);
@@ -637,7 +639,8 @@ const COPIES_MAX: u64 = 10_000;
 /// Checks the limits on `Flood` copies and on the number of behaviors. The behavior limit covers all faults, because a
 /// process tracks its behaviors in one bit mask.
 fn check_behavior_limits(f: &mut Fields<'_>, faults: &[FaultSpec]) {
-    let (mut behavior_count, mut copies) = (0, 1_u64);
+    let mut behavior_count = 0;
+    let mut copies = 1_u64;
     for fault in faults {
         if let FaultKind::Byzantine { behavior: behaviors, .. } = &fault.kind {
             behavior_count += behaviors.len();

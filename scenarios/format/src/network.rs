@@ -214,7 +214,8 @@ pub(super) fn parse_network(f: &mut Fields<'_>) -> NetworkSpec {
     let regions = f.optional("regions", structure(parse_regions), doc).flatten();
     if let Some(regions) = &regions {
         let mut names = f.cx.node_names.borrow_mut();
-        (names.regions, names.node_regions) = (regions.names.clone(), regions.node_regions.clone());
+        names.regions = regions.names.clone();
+        names.node_regions = regions.node_regions.clone();
     }
     let doc = "Per-link overrides for the fields above, except `checksum`, `uplink`, `downlink` and `mtu`. The last matching entry takes precedence.";
     let entries = list(structure(|f| parse_channel_override(f, may_be_limited)));
@@ -222,7 +223,8 @@ pub(super) fn parse_network(f: &mut Fields<'_>) -> NetworkSpec {
     let texts = f.item_lines("between");
     let positions = f.retained_indices("between").zip(texts);
     for (entry, (index, text)) in overrides.iter_mut().zip(positions) {
-        (entry.index, entry.text) = (index, text);
+        entry.index = index;
+        entry.text = text;
     }
     f.move_to_end("regions");
     let doc = "Delivery script. Only the listed messages arrive, and a message listed twice is duplicated. Overrides all \
@@ -428,7 +430,8 @@ fn loss_model() -> impl Form<Value = Loss> {
 
 fn parse_gilbert_elliott(f: &mut Fields<'_>) -> Loss {
     let mut probability_field = |name, form, doc| f.field(name, form, doc);
-    let (never, always) = (Probability::NEVER, Probability::ALWAYS);
+    let never = Probability::NEVER;
+    let always = Probability::ALWAYS;
     Loss::GilbertElliott {
         to_bad: probability_field(
             "to_bad",
@@ -491,10 +494,8 @@ pub(super) fn parse_interleaving(f: &mut Fields<'_>) -> Option<Interleaving> {
         let doc =
             "Steps in order, such as \"deliver 0->2: Ping\". A step that is impossible is skipped.";
         let steps = f.field("steps", list(step).required(), doc);
-        let (nodes, ids) = (
-            f.cluster_size(),
-            steps.iter().flat_map(|it| it.sender().into_iter().chain([it.node])),
-        );
+        let nodes = f.cluster_size();
+        let ids = steps.iter().flat_map(|it| it.sender().into_iter().chain([it.node]));
         if let Some(node) = ids.max().filter(|node| node.0 >= nodes && !f.is_describing()) {
             let diagnostic = Diagnostic::error(
                 Code::S120,

@@ -481,8 +481,8 @@ impl Fields<'_> {
             let names = crate::syntax::lexer::referenced_names(&total.expression).into_iter();
             for param in names.filter_map(|name| params.get(name)) {
                 if let Some(value) = &param.value {
-                    let (name, value) =
-                        (sanitize_input(&param.name), sanitize_input(&value.to_string()));
+                    let name = sanitize_input(&param.name);
+                    let value = sanitize_input(&value.to_string());
                     diagnostic = diagnostic
                         .secondary_label(param.span, format!("because {name} is {value}"));
                 }
@@ -548,7 +548,8 @@ pub(super) fn resolve_name(
     text: &str,
     span: SourceSpan,
 ) -> Option<Result<Members, Box<Diagnostic>>> {
-    let (names, params) = (cx.node_names.borrow(), cx.params.borrow());
+    let names = cx.node_names.borrow();
+    let params = cx.params.borrow();
     names.all().next()?;
     let text = match params.get(text).map(|param| &param.value) {
         Some(Some(Value::Text(name))) => name,
@@ -557,7 +558,8 @@ pub(super) fn resolve_name(
     };
     let nodes = cx.cluster_size.borrow().as_ref().map_or(0, |it| it.nodes);
     let error = |title: String| Diagnostic::error(Code::S102, span, title);
-    let (set, shown) = (text.split('.').next()?, sanitize_input(text));
+    let set = text.split('.').next()?;
+    let shown = sanitize_input(text);
     let parent = if set == text { None } else { names.lookup(set, nodes) };
     let diagnostic = match (names.lookup(text, nodes), parent) {
         (Some(members), _) if !members.is_empty() => return Some(Ok(members)),
@@ -631,7 +633,8 @@ mod tests {
     #[test]
     fn size_matches_the_resolved_set() {
         let draws = DrawKey::new(0, Purpose::Selection).at(0, 0);
-        let (fraction, except) = (Probability::ratio(1, 2).unwrap(), vec![1, 2, 30]);
+        let fraction = Probability::ratio(1, 2).unwrap();
+        let except = vec![1, 2, 30];
         for set in [
             NodeSet::One(3),
             NodeSet::List(vec![1, 4]),

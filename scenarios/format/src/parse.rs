@@ -72,9 +72,11 @@ pub(super) fn parse_scenario(
     f.has_nodes(protocol_field, grouped_nodes.into());
     let mut spans = FieldSpans::default();
     let network = structure(|f| {
-        (spans.loss, spans.duplicate) = (f.span_if_present("loss"), f.span_if_present("duplicate"));
+        spans.loss = f.span_if_present("loss");
+        spans.duplicate = f.span_if_present("duplicate");
         spans.corrupt = f.span_if_present("corrupt");
-        (spans.deliver, spans.late) = (f.span_if_present("deliver"), f.span_if_present("late"));
+        spans.deliver = f.span_if_present("deliver");
+        spans.late = f.span_if_present("late");
         parse_network(f)
     });
     let network =
@@ -109,10 +111,8 @@ pub(super) fn parse_scenario(
     if let Some(property) = protocol.as_ref().and_then(|it| it.entry.info.implied_property) {
         let kind = AssertionKind::Always { property: property.to_owned() };
         if expect.iter().all(|it| it.kind != kind) {
-            let (span, text) = (
-                f.span_if_present("protocol").unwrap_or(f.opening_span),
-                format!("always {property}"),
-            );
+            let span = f.span_if_present("protocol").unwrap_or(f.opening_span);
+            let text = format!("always {property}");
             expect.push(Assertion {
                 span,
                 text,

@@ -263,7 +263,8 @@ fn read_scenario<'s>(
     let field_overrides = overrides.sets.iter().map(|id| parse_assignment(cx.sources, *id, false));
     let axes = overrides.axes.iter().map(|id| parse_axis(cx.sources, *id));
     let removals = overrides.without.iter().map(|id| {
-        let (text, span) = (cx.sources.text(*id), cx.sources.full_span(*id));
+        let text = cx.sources.text(*id);
+        let span = cx.sources.full_span(*id);
         let origin = Origin::Removed;
         let empty = RawRon { text: "", span, origin };
         Ok((path_segments(*id, text, 0), empty))
@@ -275,7 +276,8 @@ fn read_scenario<'s>(
         }
     }
     if overrides.no_expect_violation {
-        let (span, name) = (raw.opening_span(), "expect_violation".to_owned());
+        let span = raw.opening_span();
+        let name = "expect_violation".to_owned();
         let empty = RawRon { text: "[]", span, origin: Origin::Default };
         sets.push((vec![Segment { name, span }], empty));
     }

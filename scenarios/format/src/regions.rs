@@ -67,7 +67,8 @@ pub(super) fn parse_regions(f: &mut Fields<'_>) -> Option<Regions> {
     if let Some((from, to)) =
         pairs.find(|(from, to)| from != to && delays[from * names.len() + to].is_none())
     {
-        let (from, to) = (sanitize_input(&names[from]), sanitize_input(&names[to]));
+        let from = sanitize_input(&names[from]);
+        let to = sanitize_input(&names[to]);
         let title =
             format!("`{}`: the latency from `{from}` to `{to}` is missing", sanitize_input(path));
         let error = Diagnostic::error(Code::S107, f.span_of("matrix"), title);

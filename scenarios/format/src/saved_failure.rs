@@ -16,7 +16,8 @@ const ENVIRONMENT_FIELDS: [&str; 9] =
 impl Scenario {
     /// Returns the run that decides whether `current` still has this saved failure.
     pub fn applied_to(&self, current: &Scenario) -> RonValue {
-        let (mut tree, saved) = (current.tree(), self.tree());
+        let mut tree = current.tree();
+        let saved = self.tree();
         // Shrinking replaces a link layer with its guarantee, and the saved schedule fits only those links.
         let is_abstraction = matches!(self.links, LinkSpec::Assumed(..))
             && self.links.guarantee() == current.links.guarantee();

@@ -255,10 +255,12 @@ impl Scenario {
     pub fn unmeasured_memory(&self) -> u64 {
         let payloads = self.workload.iter().filter_map(|entry| {
             // If the number is unknown, assume one payload per event until the first measurement.
-            let (size, count) = (entry.size?, super::checks::distinct_payloads(self, entry));
+            let size = entry.size?;
+            let count = super::checks::distinct_payloads(self, entry);
             Some(size.saturating_mul(count.unwrap_or(FIRST_MEMORY_CHECK)))
         });
-        let (nodes, overlay) = (u64::from(self.nodes), self.overlay.memory_bytes());
+        let nodes = u64::from(self.nodes);
+        let overlay = self.overlay.memory_bytes();
         let file = match &self.topology {
             TopologySpec::File { text, .. } => text.len() as u64,
             _ => 0,
@@ -322,7 +324,8 @@ impl Scenario {
             && let Some(kinds) = self.protocol.entry.message_kinds()
             && !kinds.contains(&kind.as_str())
         {
-            let (kind, kinds) = (sanitize_input(kind), join_names(kinds.iter().copied()));
+            let kind = sanitize_input(kind);
+            let kinds = join_names(kinds.iter().copied());
             let protocol = self.protocol.entry.info.name;
             return Err(format!(
                 "`{kind}` is not a message kind; {protocol} and its links send: {kinds}"

@@ -99,7 +99,8 @@ impl Reader for Fields<'_> {
     }
 
     fn skip_remaining(&mut self) {
-        (self.entries, self.overrides) = (Vec::new(), Vec::new());
+        self.entries = Vec::new();
+        self.overrides = Vec::new();
     }
 
     fn request_permit(&self, files: &[PathBuf]) -> Option<Permit> {
@@ -145,7 +146,8 @@ impl Reader for Fields<'_> {
         if known.contains(&name) {
             return;
         }
-        let (span, title) = (locate(self, location), format!("no {kind} is named `{name}`"));
+        let span = locate(self, location);
+        let title = format!("no {kind} is named `{name}`");
         let mut diagnostic = Diagnostic::error(Code::S102, span, title).label("unknown name");
         if let Some(suggestion) = closest_match(name, known.iter().copied()) {
             let replacement = match location {
@@ -226,8 +228,11 @@ impl Field<'_, '_> {
     /// Reads a value whose default only the form itself can parse.
     fn evaluated_leaf<T: Clone + 'static>(&mut self, mut leaf: Leaf<T>) -> Value {
         let default = self.parameter.default.and_then(|text| {
-            let (parent, name, doc) = (&*self.fields, self.parameter.name, self.parameter.help);
-            let (span, origin) = (parent.opening_span, Origin::Default);
+            let parent = &*self.fields;
+            let name = self.parameter.name;
+            let doc = self.parameter.help;
+            let span = parent.opening_span;
+            let origin = Origin::Default;
             leaf.read(
                 FieldContext { parent, name, doc },
                 Node::from_raw(RawRon { text, span, origin }),
@@ -333,7 +338,8 @@ fn read_variant(
 }
 
 fn spanned_text(span: SourceSpan, text: &str) -> SpannedText {
-    let (span, text) = (span.into(), Text::from(text));
+    let span = span.into();
+    let text = Text::from(text);
     SpannedText { span, text }
 }
 

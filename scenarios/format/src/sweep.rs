@@ -498,7 +498,8 @@ fn validate_assertion(
         cx.report(vocabulary.unknown_metric_error(span(&term.name), &term.name));
         return None;
     };
-    let (unit, has_many_values) = (info.unit, info.kind != MetricKind::Scalar);
+    let unit = info.unit;
+    let has_many_values = info.kind != MetricKind::Scalar;
     match &term.statistic {
         None if has_many_values => {
             let label = format!(

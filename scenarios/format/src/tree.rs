@@ -60,7 +60,8 @@ impl Scenario {
 }
 
 fn write_network(network: &NetworkSpec, parsed: &NetworkSpec, tree: &mut RonValue) {
-    let (channel, initial) = (&network.default_channel, &parsed.default_channel);
+    let channel = &network.default_channel;
+    let initial = &parsed.default_channel;
     if channel.latency != initial.latency {
         channel.latency.write("latency", tree);
     }

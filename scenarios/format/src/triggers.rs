@@ -312,7 +312,8 @@ pub(super) fn parse_end(
     let duration = (info.end != FaultEnd::Instant)
         .then(|| f.optional("for", positive_time(), duration_doc))
         .flatten();
-    let (mut every, mut count) = (None, None);
+    let mut every = None;
+    let mut count = None;
     if info.end != FaultEnd::Window {
         every = f.optional(
             "every",

@@ -156,7 +156,9 @@ pub(super) fn parse_workload(
         let stream = f.optional("stream", integer(0..=u64::MAX), doc);
         let doc = "Pad the operation's payload to this size, at most 16MiB. By default, it has the size of its text.";
         let size = f.optional("size", size(), doc);
-        let (mut operation_name, mut payload, mut scope) = (None, None, PayloadScope::Entry);
+        let mut operation_name = None;
+        let mut payload = None;
+        let mut scope = PayloadScope::Entry;
         match &mut protocol {
             Some(protocol) if !f.is_describing() => {
                 warn_if_no_node_accepts(f, protocol, &node);

@@ -42,7 +42,8 @@ pub(super) fn parse_events(text: &str) -> Result<Vec<(usize, Value)>, HistoryErr
                 Ok(event) => events.push((line, event)),
                 Err(error) => {
                     let end = begin + nemesis_event_len(rest).ok_or(error)?;
-                    (reader.chars, reader.line) = (start, line);
+                    reader.chars = start;
+                    reader.line = line;
                     reader.advance_to(end);
                 }
             }

@@ -247,7 +247,8 @@ fn counterexample<S: SequentialSpec>(
     violation: &IllegalResponse<S::Reply>,
 ) -> Counterexample {
     let line = |index: usize| {
-        let (call, operation) = (&calls[index], &history[index]);
+        let call = &calls[index];
+        let operation = &history[index];
         if let (INITIAL_LINE, Function::Write(value)) = (call.invocation.1, &call.function) {
             return format!("initial value {value}");
         }
@@ -323,8 +324,8 @@ mod tests {
     fn a_mutex_has_one_holder() {
         let is_valid =
             |events: &str| check(&history(events), Model::Mutex).unwrap().violation.is_none();
-        let (first, second) =
-            ("0 invoke acquire nil; 0 ok acquire nil", "1 invoke acquire nil; 1 ok acquire nil");
+        let first = "0 invoke acquire nil; 0 ok acquire nil";
+        let second = "1 invoke acquire nil; 1 ok acquire nil";
         assert!(!is_valid(&format!("{first}; {second}")));
         assert!(is_valid(&format!("{first}; 0 invoke release nil; {second}")));
         assert!(is_valid(&format!("{first}; 1 invoke acquire nil; 1 fail acquire nil")));

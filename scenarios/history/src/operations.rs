@@ -101,7 +101,8 @@ pub(super) fn group_by_key(
     let mut pending: BTreeMap<&str, (&Event<'_>, String, usize)> = BTreeMap::new();
     let mut spellings = Spellings::default();
     for (event, rank) in events.iter().zip(ranks) {
-        let (line, process) = (event.line, event.process.as_str());
+        let line = event.line;
+        let process = event.process.as_str();
         let is_significant = matches!(event.completion_type, None | Some(CompletionType::Ok));
         let (key, value) = match (pairs, event.pair()) {
             (PairMeaning::KeyValue, Some((key, value))) => (key, value),
@@ -204,7 +205,8 @@ fn sort_and_rank(events: &mut [Event<'_>]) -> Result<Vec<u64>, HistoryError> {
     events.sort_by(by_time);
     let mut order: Vec<usize> = (0..events.len()).collect();
     order.sort_by(|left, right| {
-        let (left, right) = (&events[*left], &events[*right]);
+        let left = &events[*left];
+        let right = &events[*right];
         by_time(left, right)
             .then(left.completion_type.is_some().cmp(&right.completion_type.is_some()))
     });

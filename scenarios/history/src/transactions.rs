@@ -35,8 +35,10 @@ pub fn check_transactions(
     }) {
         return Ok(None);
     }
-    let (mut parser, mut history, mut sources, mut pending) =
-        (StepParser::default(), Vec::<Transaction>::new(), Vec::new(), BTreeMap::new());
+    let mut parser = StepParser::default();
+    let mut history = Vec::<Transaction>::new();
+    let mut sources = Vec::new();
+    let mut pending = BTreeMap::new();
     for (event @ Event { line, process, .. }, rank) in events.iter().zip(ranks) {
         match (event.completion_type, pending.remove(process)) {
             (None, None) => {
@@ -77,8 +79,9 @@ pub fn check_transactions(
                         ),
                     ));
                 }
-                (history[index].steps, history[index].outcome, sources[index]) =
-                    (steps, Outcome::Committed(rank), event);
+                history[index].steps = steps;
+                history[index].outcome = Outcome::Committed(rank);
+                sources[index] = event;
             }
         }
     }

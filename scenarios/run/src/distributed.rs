@@ -51,7 +51,9 @@ pub(super) fn merge_parts(
     monitors: &MonitorConfig,
 ) -> SimOutcome {
     let _names = scenario.names.enter();
-    let (parts, stop_reason, idle_since) = (&run.parts, run.stop_reason, run.idle_since);
+    let parts = &run.parts;
+    let stop_reason = run.stop_reason;
+    let idle_since = run.idle_since;
     let traces: Vec<Trace> =
         parts.iter().map(|part| part.outcome.trace.clone().unwrap_or_default()).collect();
     let (trace, event_numbers) = merge_traces(traces);
@@ -143,7 +145,8 @@ pub(super) fn merge_parts(
             let mark = MarkCount { first, last, ..mark };
             let sum = merged.marks.entry(name).or_insert(MarkCount { count: 0, ..mark });
             if mark.first < sum.first {
-                (sum.first, sum.node) = (mark.first, mark.node);
+                sum.first = mark.first;
+                sum.node = mark.node;
             }
             sum.count += mark.count;
             sum.last = sum.last.max(mark.last);

@@ -147,8 +147,8 @@ pub fn evaluate_outcome(
 
 impl RunOptions {
     fn evaluate(&self, scenario: &Scenario, sink: Option<&mut dyn TraceSink>) -> Run {
-        let (variation, recording) =
-            (Variation::default(), self.recording(scenario, sink.is_some()));
+        let variation = Variation::default();
+        let recording = self.recording(scenario, sink.is_some());
         let trace = recording.map(|it| (it, sink.map(|it| it as _)));
         let probes = Probes {
             trace,

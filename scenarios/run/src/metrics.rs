@@ -108,7 +108,8 @@ pub(crate) type Tables = Vec<(&'static str, Vec<(SimTime, Totals)>)>;
 pub(crate) fn split_tables(
     measurements: impl IntoIterator<Item = Measurement>,
 ) -> (Vec<Measurement>, Tables) {
-    let (mut values, mut tables) = (Vec::new(), Vec::new());
+    let mut values = Vec::new();
+    let mut tables = Vec::new();
     for measurement in measurements {
         match measurement.value {
             MeasuredValue::Windows(windows) => tables.push((measurement.name, windows)),

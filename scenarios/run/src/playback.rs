@@ -171,8 +171,8 @@ impl<'a> Capture<'a> {
             .filter(|spans| spans.iter().any(|it| it.2.parent.is_none()))
             .flatten()
             .collect();
-        (self.playback.fingerprint, self.playback.time_series) =
-            (execution.outcome.fingerprint, execution.time_series);
+        self.playback.fingerprint = execution.outcome.fingerprint;
+        self.playback.time_series = execution.time_series;
         execution.outcome.trace
     }
 
@@ -241,7 +241,8 @@ impl Inspector for Capture<'_> {
         observations: Vec<RecordedObservation>,
     ) -> u64 {
         observations.into_iter().for_each(|it| _ = self.capture_span(it));
-        let (now, excerpt) = (engine.position().event, &self.playback.trace.events);
+        let now = engine.position().event;
+        let excerpt = &self.playback.trace.events;
         // A step is atomic: the engine has also executed the immediate effects of the event. Outside an excerpt, it is sampled.
         let next = excerpt.last().map_or(now + 1, |last| {
             let stride = (last.id / PHASE_SAMPLES).max(self.scenario.nodes.into());
@@ -263,7 +264,8 @@ impl Inspector for Capture<'_> {
         if self.has_states {
             self.capture_states(engine, nodes);
         }
-        (self.target, self.previous) = (next, now);
+        self.target = next;
+        self.previous = now;
         next
     }
 }

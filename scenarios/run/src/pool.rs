@@ -20,12 +20,16 @@ pub fn run_in_order<T: Send, W: FnMut(u64) -> T>(
         let _ = (0..task_count).map(new_worker()).try_for_each(consume);
         return;
     }
-    let (next, stop) = (AtomicU64::new(0), AtomicBool::new(false));
+    let next = AtomicU64::new(0);
+    let stop = AtomicBool::new(false);
     let (sender, receiver) = channel();
     let workers_max = usize::try_from(task_count).unwrap_or(usize::MAX).max(1);
     thread::scope(|scope| {
         for _ in 0..jobs.clamp(1, workers_max) {
-            let (sender, next, stop, new_worker) = (sender.clone(), &next, &stop, &new_worker);
+            let sender = sender.clone();
+            let next = &next;
+            let stop = &stop;
+            let new_worker = &new_worker;
             scope.spawn(move || {
                 let mut work = new_worker();
                 while !stop.load(Ordering::Relaxed) {

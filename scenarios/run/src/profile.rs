@@ -40,7 +40,8 @@ impl CheckerProfile {
 
     /// Returns a slot for one worker, which is sampled until it is dropped.
     pub(super) fn register(&self) -> Arc<AtomicUsize> {
-        let (slot, slots) = (Arc::default(), &mut self.samples().slots);
+        let slot = Arc::default();
+        let slots = &mut self.samples().slots;
         slots.retain(|it| it.strong_count() > 0);
         slots.push(Arc::downgrade(&slot));
         slot

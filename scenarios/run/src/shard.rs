@@ -327,7 +327,8 @@ mod tests {
         };
         let mut mixed = slurm("2").to_vec();
         mixed.extend([("OMPI_COMM_WORLD_RANK", "0"), ("OMPI_COMM_WORLD_SIZE", "8")]);
-        let (two, seven) = (slurm("2"), slurm("7"));
+        let two = slurm("2");
+        let seven = slurm("7");
         let table: [Case<'_>; 9] = [
             (&[], None, "cannot determine the shard"),
             (&[("HQ_TASK_ID", "3")], None, "add `--shards n`"),

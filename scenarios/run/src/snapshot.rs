@@ -33,7 +33,8 @@ impl Snapshot {
     /// Runs a scenario and returns its snapshot. If the scenario records no trace, the snapshot has only the header.
     #[must_use]
     pub fn of(scenario: &Scenario) -> Snapshot {
-        let (mut body, mut events) = (String::new(), 0);
+        let mut body = String::new();
+        let mut events = 0;
         // The checksum covers all earlier lines too. If two lines collide, the next line still reveals the difference.
         let mut checksum = crc32fast::Hasher::new();
         let mut rows: Vec<(SimTime, String)> = Vec::new();
@@ -89,7 +90,8 @@ impl Snapshot {
         let Some(row) = index.checked_sub(FULL_LINES) else {
             return Some(index);
         };
-        let (ours, theirs) = (ours.unwrap_or_default(), theirs.unwrap_or_default());
+        let ours = ours.unwrap_or_default();
+        let theirs = theirs.unwrap_or_default();
         let equal = ours.bytes().zip(theirs.bytes());
         let equal = equal.take_while(|(ours, theirs)| ours == theirs).count();
         // If only the label differs, then the time of the row's first event differs.
@@ -107,7 +109,8 @@ impl fmt::Display for Snapshot {
 /// Runs a scenario and returns the trace lines whose indexes are in `range`, formatted as in a snapshot.
 #[must_use]
 pub fn trace_lines(scenario: &Scenario, range: Range<usize>) -> Vec<String> {
-    let (mut lines, mut index) = (Vec::new(), 0);
+    let mut lines = Vec::new();
+    let mut index = 0;
     for_each_line(scenario, |_, line| {
         lines.extend(range.contains(&index).then(|| line.to_owned()));
         index += 1;

@@ -77,7 +77,8 @@ impl DistributedRun {
             return;
         }
         let mut prefix = self.clone();
-        (prefix.stop_reason, prefix.idle_since) = (StopReason::Time, None);
+        prefix.stop_reason = StopReason::Time;
+        prefix.idle_since = None;
         for part in &mut prefix.parts {
             part.observations.retain(|it| it.moment.at < at);
             part.outcome.end_time = at;
@@ -136,7 +137,9 @@ fn make_undecided(result: &mut AssertionResult, doubt: Doubt) {
     result.status = AssertionStatus::Pending;
     result.detail = format!("undecided, because {doubt}");
     result.doubt = Some(doubt);
-    (result.violation, result.detected_at, result.slowest) = (None, None, None);
+    result.violation = None;
+    result.detected_at = None;
+    result.slowest = None;
     result.explanation.clear();
 }
 

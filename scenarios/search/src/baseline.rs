@@ -76,7 +76,8 @@ impl TraceSink for Baseline {
                 TraceEventKind::Arm(text, duration) => {
                     let kind = first_word(&texts[text.0 as usize]);
                     if let Some((min, max)) = self.timers.get_mut(kind) {
-                        (*min, *max) = (duration.min(*min), duration.max(*max));
+                        *min = duration.min(*min);
+                        *max = duration.max(*max);
                     } else if self.timers.len() < KINDS_MAX {
                         let is_tick = self.values.get(text.0 as usize) == Some(&ValueInfo::Tick);
                         let periods = if is_tick { TICKS_PER_TIMEOUT } else { 1 };

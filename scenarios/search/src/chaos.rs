@@ -110,7 +110,8 @@ impl Chaos {
         settings: &ChaosSettings,
         faulty_runs: u64,
     ) -> Chaos {
-        let (families, faulty) = (&settings.families, settings.max_faulty);
+        let families = &settings.families;
+        let faulty = settings.max_faulty;
         let mut profile = Baseline::default();
         let options = RunOptions { record_all: true, record_types: true, ..RunOptions::default() };
         let baseline = evaluate_into(scenario, options, &mut profile);
@@ -185,7 +186,8 @@ impl Chaos {
             }
             _ => None,
         };
-        let (mut enabled, mut skipped_families) = (Vec::new(), Vec::new());
+        let mut enabled = Vec::new();
+        let mut skipped_families = Vec::new();
         for family in families {
             match skip_reason(*family) {
                 None => enabled.push(*family),
@@ -340,7 +342,8 @@ impl Chaos {
         excess.iter().rev().for_each(|it| drop(scenario.faults.remove(*it)));
         if !excess.is_empty() {
             for (index, fault) in scenario.faults.iter_mut().enumerate().skip(first) {
-                (fault.index, fault.text) = (index, String::new());
+                fault.index = index;
+                fault.text = String::new();
             }
         }
         !excess.is_empty()
@@ -408,7 +411,8 @@ fn recovery_time(scenario: &Scenario) -> SimDuration {
 
 /// Returns the distinct string arguments of the workload's operations.
 fn workload_payloads(scenario: &Scenario) -> Vec<String> {
-    let (tree, mut all) = (scenario.tree(), BTreeSet::new());
+    let tree = scenario.tree();
+    let mut all = BTreeSet::new();
     let entries = tree.field("workload").into_iter().flat_map(RonValue::children);
     let mut values: Vec<&RonValue> = entries.filter_map(|it| it.field("do")).collect();
     while let Some(value) = values.pop() {

@@ -30,7 +30,8 @@ pub struct Reached {
 impl Reached {
     /// Summarizes a run of `scenario`, which is `base` with random faults.
     pub(super) fn new(base: &Scenario, scenario: &Scenario, run: &Run) -> Reached {
-        let (counters, network) = (&run.metrics.counters, &scenario.network);
+        let counters = &run.metrics.counters;
+        let network = &scenario.network;
         let fired = run.faults.iter().filter(|it| it.fired > 0);
         let listed = fired.filter_map(|report| match scenario.faults.get(report.number as usize) {
             // A search models bursts of loss as a flapping isolation.
@@ -69,7 +70,8 @@ impl Reached {
 impl Coverage {
     /// Returns the coverage of a search before its first run.
     pub(super) fn new(search: &Search<'_>) -> Coverage {
-        let (entry, zero) = (&search.scenario.protocol.entry, |name: &str| (name.to_owned(), 0));
+        let entry = &search.scenario.protocol.entry;
+        let zero = |name: &str| (name.to_owned(), 0);
         Coverage {
             fault_families: search
                 .chaos

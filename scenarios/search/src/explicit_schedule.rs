@@ -244,7 +244,8 @@ impl Shrinker<'_> {
         };
         let mut timed = tree.clone();
         let edited = schedule.without_steps(&BTreeSet::new(), 1);
-        let (messages, jobs) = (edited.messages.clone(), edited.requests.len());
+        let messages = edited.messages.clone();
+        let jobs = edited.requests.len();
         apply_schedule(&mut timed, edited);
         let all = (0..messages.len()).flat_map(|message| (0..jobs).map(move |job| (message, job)));
         for other in
@@ -344,7 +345,8 @@ impl Shrinker<'_> {
         let Some(updated) = self.schedule_of(&other) else {
             return false;
         };
-        (*tree, *schedule) = (other, updated);
+        *tree = other;
+        *schedule = updated;
         true
     }
 
@@ -356,7 +358,8 @@ impl Shrinker<'_> {
 
 /// Writes an edited schedule into the scenario, deletes the jobs of removed requests, and adjusts the crashes that count sends.
 fn apply_schedule(tree: &mut RonValue, edited: EditedSchedule) {
-    let (messages, timers) = (RonValue::texts(&edited.messages), RonValue::texts(&edited.timers));
+    let messages = RonValue::texts(&edited.messages);
+    let timers = RonValue::texts(&edited.timers);
     // Preserve the FIFO order of links if the network guarantees it.
     let network = tree.field_mut("network");
     let fifo = network.and_then(|network| Some(("fifo", network.field_mut("fifo")?.clone())));
@@ -416,7 +419,8 @@ fn explicit_faults(scenario: &Scenario, events: &[&TraceEvent], point: CrashPoin
         match event.kind {
             TraceEventKind::Send { to, .. } if to != event.node => {
                 let (count, input) = sends.entry(event.node).or_default();
-                (*count, *input) = (*count + 1, event.cause);
+                *count = *count + 1;
+                *input = event.cause;
             }
             TraceEventKind::Crash(_) => {
                 let last_send = sends.get(&event.node).filter(|it| {

@@ -136,7 +136,8 @@ impl Chaos {
             }
             FaultFamily::Restarts => {
                 for _ in 0..count {
-                    let (trigger, duration) = (self.node_trigger(rng), self.random_duration(rng));
+                    let trigger = self.node_trigger(rng);
+                    let duration = self.random_duration(rng);
                     let node = self.random_target(&trigger, rng);
                     let may_fail = matches!(&node, NodeSet::One(id) if faulty_nodes.contains(id));
                     let disk = match self.overrides_tolerance && may_fail && rng.one_in(2) {
@@ -156,7 +157,8 @@ impl Chaos {
             }
             FaultFamily::Pauses => {
                 for _ in 0..count {
-                    let (trigger, duration) = (self.node_trigger(rng), self.random_duration(rng));
+                    let trigger = self.node_trigger(rng);
+                    let duration = self.random_duration(rng);
                     let node = self.random_target(&trigger, rng);
                     faults.push(pause(node).starting(trigger).lasting(duration));
                 }
@@ -188,7 +190,8 @@ impl Chaos {
                     true => rng.below(3),
                     false => 1,
                 };
-                let (loses, duplicates) = (choice != 0, choice != 1);
+                let loses = choice != 0;
+                let duplicates = choice != 1;
                 if duplicates {
                     perturbation.duplicate = Some(rng.probability());
                 }
@@ -244,7 +247,8 @@ impl Chaos {
     /// node may omit messages instead.
     fn loss(&self, faulty_nodes: &[u32], rng: &mut FaultRng) -> FaultDefinition {
         let node = if rng.one_in(3) { NodeSet::All } else { NodeSet::One(rng.node(self.nodes)) };
-        let (p, never) = (rng.probability(), Probability::NEVER);
+        let p = rng.probability();
+        let never = Probability::NEVER;
         let kind = match rng.below(3) {
             0 if self.overrides_tolerance && !faulty_nodes.is_empty() => {
                 let (send, receive) = *rng.choose(&[(p, never), (never, p), (p, p)]);
@@ -287,8 +291,10 @@ impl Chaos {
     /// Generates a temporary partition. If the user overrode the fault tolerance, a faulty node may also be isolated
     /// permanently.
     fn partition(&self, faulty_nodes: &[u32], rng: &mut FaultRng) -> FaultDefinition {
-        let (node, other) = (rng.node(self.nodes), rng.node(self.nodes));
-        let (trigger, duration) = (self.global_trigger(rng), self.random_duration(rng));
+        let node = rng.node(self.nodes);
+        let other = rng.node(self.nodes);
+        let trigger = self.global_trigger(rng);
+        let duration = self.random_duration(rng);
         if self.overrides_tolerance && !faulty_nodes.is_empty() && rng.one_in(2) {
             return isolate(NodeSet::One(*rng.choose(faulty_nodes))).starting(trigger);
         }
@@ -346,7 +352,8 @@ impl Chaos {
                     3 => FaultKind::TornWrite { node },
                     _ => FaultKind::LostWrites { node, writes: 1 + rng.below(3) },
                 };
-                let (trigger, duration) = (self.node_trigger(rng), self.random_duration(rng));
+                let trigger = self.node_trigger(rng);
+                let duration = self.random_duration(rng);
                 let restart = restart.starting(trigger).lasting(duration);
                 vec![FaultDefinition::new(kind), restart]
             }
@@ -366,7 +373,8 @@ impl Chaos {
 
     /// Generates the behavior of one Byzantine node.
     fn random_behavior(&self, rng: &mut FaultRng) -> BehaviorSpec {
-        let (other, kinds) = (rng.node(self.nodes), Vec::new());
+        let other = rng.node(self.nodes);
+        let kinds = Vec::new();
         match rng.below(if self.overrides_tolerance { 6 } else { 5 }) {
             0 => BehaviorSpec::Silent { kinds, to: NodeSet::List(vec![other]) },
             1 => self.equivocation(rng),
@@ -379,7 +387,9 @@ impl Chaos {
 
     /// Generates an `Equivocate` behavior, usually with plausible values from the workload.
     fn equivocation(&self, rng: &mut FaultRng) -> BehaviorSpec {
-        let (kinds, mut values, mut to) = (Vec::new(), None, NodeSet::All);
+        let kinds = Vec::new();
+        let mut values = None;
+        let mut to = NodeSet::All;
         if !self.payloads.is_empty() && rng.below(4) > 0 {
             values = Some(self.conflicting_values(rng));
             if rng.below(2) > 0 {
@@ -430,7 +440,8 @@ impl Chaos {
         let mut nodes: Vec<u32> = (0..self.nodes).collect();
         let mut nanos = self.latency_bound.min(self.percent_of_horizon(10)).as_nanos();
         let links = (0..self.nodes.min(PRIORITIZED_NODES_MAX)).map(|_| {
-            let (from, to) = (nodes.swap_remove(rng.index(&nodes)), NodeSet::All);
+            let from = nodes.swap_remove(rng.index(&nodes));
+            let to = NodeSet::All;
             let latency = Delay::Fixed(round_duration(nanos.max(1)));
             nanos /= 4;
             LinkLatency { from, to, latency }

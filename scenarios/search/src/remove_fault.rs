@@ -30,7 +30,9 @@ fn sent_messages(trace: &Trace) -> BTreeMap<u64, Sent> {
     let mut counts = BTreeMap::new();
     let messages = trace.events.iter().filter_map(|event| {
         let TraceEventKind::Send { msg, to, text } = event.kind else { return None };
-        let (from, to, kind) = (event.node.0, to.0, trace.message_kind(text));
+        let from = event.node.0;
+        let to = to.0;
+        let kind = trace.message_kind(text);
         let number = *counts.entry((from, to, kind)).and_modify(|it| *it += 1).or_insert(1);
         let selector = MessageSelector { from, to, kind: kind.to_owned(), number };
         (from != to).then(|| (msg, Sent { selector, content: trace.value(text), at: event.at }))
@@ -44,12 +46,12 @@ fn match_deliveries(
     arrivals: &[(u64, SimTime)],
     sent: &BTreeMap<u64, Sent>,
 ) -> Vec<ScriptedDelivery> {
-    let (mut counterparts, mut taken) = (BTreeMap::new(), BTreeSet::new());
+    let mut counterparts = BTreeMap::new();
+    let mut taken = BTreeSet::new();
     let deliver = |&(number, at): &(u64, SimTime)| {
         let counterpart = counterparts.entry(number).or_insert_with(|| {
-            let (old, class) = (&original[&number], |it: &Sent| {
-                (it.selector.from, it.selector.to, it.content.message_kind())
-            });
+            let old = &original[&number];
+            let class = |it: &Sent| (it.selector.from, it.selector.to, it.content.message_kind());
             let candidates = sent.iter().filter(|(number, it)| {
                 class(it) == class(old) && it.at <= at && !taken.contains(*number)
             });
@@ -96,7 +98,8 @@ impl Shrinker<'_> {
                 }
                 _ => None,
             });
-        let (arrivals, mut seen) = (Vec::from_iter(arrivals), BTreeSet::new());
+        let arrivals = Vec::from_iter(arrivals);
+        let mut seen = BTreeSet::new();
         let without_faults =
             Vec::from_iter((0..scenario.faults.len()).map(|removed| {
                 scenario.with_edited_faults(|number, _| number as usize != removed)

@@ -24,7 +24,8 @@ pub(super) fn expand_workload(
         let (TraceEventKind::Request(text) | TraceEventKind::Skip(text)) = event.kind else {
             continue;
         };
-        let (at, summary) = (SimDuration::from_nanos(event.at.as_nanos()), trace.string(text));
+        let at = SimDuration::from_nanos(event.at.as_nanos());
+        let summary = trace.string(text);
         let RequestOrigin { job, repetition } = *trace.requests.get(&event.id)?;
         let entry = &scenario.workload[job as usize];
         let (operation, repetition) = match scenario.protocol.entry.displays_operations
@@ -62,7 +63,8 @@ pub(super) fn redirect_request(
     message: usize,
     job: usize,
 ) -> Option<RonValue> {
-    let (mut tree, mut deliveries) = (tree.clone(), deliveries.to_vec());
+    let mut tree = tree.clone();
+    let mut deliveries = deliveries.to_vec();
     let ScriptedDelivery { message, at } = deliveries.remove(message);
     let network = tree.field_mut("network")?;
     network.set("deliver", RonValue::texts(&deliveries));

@@ -86,7 +86,8 @@ impl Shrinker<'_> {
                 && let Some(count) = self.count_deliveries(&failed).filter(|count| *count < fewest)
             {
                 candidate = self.stop_after_violation(&failed).unwrap_or(failed);
-                (fewest, best) = (count, Some(candidate.clone()));
+                fewest = count;
+                best = Some(candidate.clone());
             }
         }
         best

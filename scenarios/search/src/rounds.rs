@@ -94,8 +94,9 @@ impl Chaos {
     }
 
     fn rounds(&self, enabled: &[Component], round: u64, rng: &mut FaultRng) -> Perturbation {
-        let (horizon, latency, round) =
-            (self.horizon.as_nanos(), self.latency_bound.as_nanos(), round.max(2));
+        let horizon = self.horizon.as_nanos();
+        let latency = self.latency_bound.as_nanos();
+        let round = round.max(2);
         let mut perturbation = Perturbation::default();
         let rate = |rng: &mut FaultRng| {
             Probability::ratio(*rng.choose(&[5, 15, 30, 50]), 100)
@@ -122,8 +123,8 @@ impl Chaos {
                     .until(self.horizon),
             );
         }
-        let (restarts_per_8_rounds, restarts_within_steps) =
-            (*rng.choose(&[2, 4, 8, 24]), rng.one_in(2));
+        let restarts_per_8_rounds = *rng.choose(&[2, 4, 8, 24]);
+        let restarts_within_steps = rng.one_in(2);
         // Restarts of a single node leave the others able to make progress.
         let restarted = rng.one_in(3).then(|| rng.node(self.nodes));
 
@@ -134,8 +135,8 @@ impl Chaos {
             if length == SimDuration::ZERO {
                 break;
             }
-            let (at, victim) =
-                (TriggerSpec::At(SimDuration::from_nanos(start)), rng.node(self.nodes));
+            let at = TriggerSpec::At(SimDuration::from_nanos(start));
+            let victim = rng.node(self.nodes);
             if enabled.contains(&Component::Cuts) {
                 faults.extend(
                     self.cuts(victim, rng)
@@ -186,10 +187,8 @@ impl Chaos {
     /// Returns a latency distribution in which most messages are on time, and the others are late by a log-uniform time.
     fn latency_tail(&self, rng: &mut FaultRng) -> Delay {
         let latency = self.latency_bound.as_nanos();
-        let (late, longest) = (
-            *rng.choose(&[2, 4, 8, 16]),
-            rng.log_uniform(latency.saturating_mul(4), self.horizon.as_nanos()),
-        );
+        let late = *rng.choose(&[2, 4, 8, 16]);
+        let longest = rng.log_uniform(latency.saturating_mul(4), self.horizon.as_nanos());
         let sample = |index| {
             if index < late { rng.log_uniform(latency, longest) } else { 1 + rng.below(latency) }
         };

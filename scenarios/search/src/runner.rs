@@ -223,10 +223,12 @@ impl Search<'_> {
                 && !it.is_violation()
                 && !it.expects_violation
         }) {
-            (trial.inconclusive, trial.is_suspect) = (Some(result.detail.clone()), true);
+            trial.inconclusive = Some(result.detail.clone());
+            trial.is_suspect = true;
         }
         if let Some(message) = run.hosting_error() {
-            (trial.inconclusive, trial.has_hosting_error) = (Some(message.to_owned()), true);
+            trial.inconclusive = Some(message.to_owned());
+            trial.has_hosting_error = true;
         }
         if scenario.protocol.nodes.is_reproducible() {
             // A program can have inputs that the simulation does not control.
@@ -383,8 +385,9 @@ impl Trial {
                 .filter(|result| !is_goal(result))
                 .find(|result| !result.is_as_expected() && !result.is_violation())
                 .map(|result| {
-                    let (assertion, detail, events) =
-                        (&result.text, &result.detail, run.metrics.events);
+                    let assertion = &result.text;
+                    let detail = &result.detail;
+                    let events = run.metrics.events;
                     let at = SimTime::from_nanos(run.metrics.virtual_time_ns);
                     let end = match run.stop_reason {
                         StopReason::Events => {

@@ -73,7 +73,9 @@ pub(super) struct RunSchedule {
 impl RunSchedule {
     /// Extracts the schedule from a trace, up to and including the event `until`.
     pub(super) fn from_trace(trace: &Trace, until: u64) -> RunSchedule {
-        let (mut entries, mut steps, mut copies) = (Vec::new(), 0, 0);
+        let mut entries = Vec::new();
+        let mut steps = 0;
+        let mut copies = 0;
         // The timers that each node has set, by kind. If a node has set several timers of one kind, the schedule must
         // use their full names.
         let mut armed: BTreeMap<(NodeId, &str), BTreeSet<&str>> = BTreeMap::new();
@@ -91,7 +93,8 @@ impl RunSchedule {
             Some(steps - 1)
         };
         for event in trace.events.iter().take_while(|event| event.id <= until) {
-            let (node, at) = (event.node, event.at.as_nanos());
+            let node = event.node;
+            let at = event.at.as_nanos();
             match event.kind {
                 TraceEventKind::Send { msg, to, text } => {
                     if to != node {
@@ -170,7 +173,8 @@ impl RunSchedule {
     /// Returns the possible replacements for each delivery: an extra firing of a timer on the same node, or an earlier
     /// message to that node that was never delivered.
     pub(super) fn replacements(&self) -> Vec<Replacement> {
-        let (sent, steps) = (self.sent_messages(), self.steps().collect::<Vec<_>>());
+        let sent = self.sent_messages();
+        let steps = self.steps().collect::<Vec<_>>();
         let delivered = steps.iter().filter_map(|(_, step)| match step.kind {
             StepKind::Message(copy) => Some(copy),
             _ => None,
@@ -261,8 +265,11 @@ impl RunSchedule {
         let mut counts: BTreeMap<&MessageKey, u64> = BTreeMap::new();
         // The renumbered identity of each message, or `None` if it is no longer sent.
         let mut copies: Vec<Option<MessageSelector>> = Vec::new();
-        let (mut messages, mut timers, mut requests) = (Vec::new(), Vec::new(), Vec::new());
-        let (mut number, mut crashes) = (0, Vec::new());
+        let mut messages = Vec::new();
+        let mut timers = Vec::new();
+        let mut requests = Vec::new();
+        let mut number = 0;
+        let mut crashes = Vec::new();
         for entry in &self.entries {
             match entry {
                 ScheduleEntry::Crash(node, fault) => crashes.push((
@@ -304,7 +311,8 @@ impl RunSchedule {
                             }
                         },
                         StepKind::Timer(kind) => {
-                            let (node, kind) = (node.0, kind.clone());
+                            let node = node.0;
+                            let kind = kind.clone();
                             timers.push(ScriptedTimer { node, kind, at });
                         }
                     }
@@ -327,7 +335,8 @@ mod tests {
     }
 
     fn step(node: u32, millis: u64, kind: StepKind) -> ScheduleEntry {
-        let (node, at) = (NodeId(node), SimDuration::from_millis(millis));
+        let node = NodeId(node);
+        let at = SimDuration::from_millis(millis);
         ScheduleEntry::Step(ScheduleStep { node, at, kind })
     }
 

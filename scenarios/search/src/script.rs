@@ -301,7 +301,8 @@ impl Session {
         mut self,
         failure: Option<(String, Option<String>)>,
     ) -> Result<Recording, ScriptError> {
-        let (at, limit) = (self.now(), self.scenario.stop.at);
+        let at = self.now();
+        let limit = self.scenario.stop.at;
         for (index, _) in &self.faults {
             let fault = &mut self.scenario.faults[*index].definition;
             // The disk of a node that never restarts makes no difference.

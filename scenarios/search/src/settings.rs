@@ -178,7 +178,8 @@ fn random_jobs(base: &Scenario, rng: &mut FaultRng) -> Vec<String> {
             .choose(&operations)
             .replace("{n}", &number.to_string())
             .replace("{node}", &rng.below(base.nodes.into()).to_string());
-        let (at, node) = (round_duration(rng.below(window)), rng.choose(&clients));
+        let at = round_duration(rng.below(window));
+        let node = rng.choose(&clients);
         format!("(at: \"{at}\", node: {node}, do: {operation})")
     };
     (1..=count).map(job).collect()

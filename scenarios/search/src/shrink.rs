@@ -301,7 +301,8 @@ impl Shrinker<'_> {
             while let Some(smaller_cluster) = self.with_fewer_nodes(tree) {
                 *tree = smaller_cluster;
             }
-            let (mut index, mut changed) = (0, false);
+            let mut index = 0;
+            let mut changed = false;
             let mut candidates = reductions(tree, &self.failure, &node_fields);
             while let Some(reduction) = candidates.get(index) {
                 if self.should_stop() {
@@ -311,7 +312,8 @@ impl Shrinker<'_> {
                     || reduction.is_within(tree, "faults");
                 match is_allowed.then(|| self.test_candidate(&reduction.apply(tree))).flatten() {
                     Some(smaller) => {
-                        (*tree, changed) = (smaller, true);
+                        *tree = smaller;
+                        changed = true;
                         // Reductions that were rejected earlier are retried in the next pass.
                         candidates = reductions(tree, &self.failure, &node_fields);
                     }
@@ -550,7 +552,8 @@ impl Shrinker<'_> {
                 && let Some(record) = first(&joins).or_else(|| first(&fires))
             {
                 let at = SimDuration::from_nanos(record.at.as_nanos());
-                (fault.trigger, changed) = (Some(TriggerSpec::At(at)), true);
+                fault.trigger = Some(TriggerSpec::At(at));
+                changed = true;
             }
             true
         });
@@ -582,7 +585,8 @@ impl Shrinker<'_> {
                 if let Some(affected) = affected.take()
                     && *nodes == NodeSet::All
                 {
-                    (*nodes, changed) = (NodeSet::List(affected.into_iter().collect()), true);
+                    *nodes = NodeSet::List(affected.into_iter().collect());
+                    changed = true;
                 }
                 true
             })

@@ -48,7 +48,8 @@ impl Chaos {
         let fault = *rng.choose(faults);
         let event = rng.below((self.marks.len() + self.kinds.len()) as u64);
         let event = usize::try_from(event).unwrap_or(0);
-        let (first, repetitions) = (1 + rng.below(4), 4 + rng.below(10));
+        let first = 1 + rng.below(4);
+        let repetitions = 4 + rng.below(10);
         // Fire after every event, or after every few events.
         let step = match rng.one_in(4) {
             true => 1,

@@ -176,7 +176,8 @@ impl TimedFaults {
             .collect();
         let node = if targets.len() == 1 { NodeSet::One(first) } else { NodeSet::List(targets) };
         let marked = mark.map(|it| NodeSet::Marked(it.to_owned()));
-        let (node, one) = (marked.clone().unwrap_or(node), marked.unwrap_or(NodeSet::One(first)));
+        let node = marked.clone().unwrap_or(node);
+        let one = marked.unwrap_or(NodeSet::One(first));
         let sign = *rng.choose(&[1, -1]);
         let other = (first + 1 + rng.node(self.nodes - 1)) % self.nodes;
         let kind = match (family, rng.below(4)) {

@@ -202,7 +202,8 @@ impl Evaluator<'_> {
         limit: &str,
     ) -> SweepAssertionResult {
         let mut worst: Option<(bool, f64, f64, &SweepPoint<'_>)> = None;
-        let (mut violated, mut undecided) = (0, None);
+        let mut violated = 0;
+        let mut undecided = None;
         for point in points {
             let numbers = point.numbers(&self.column.name);
             let observed = statistic(&numbers, statistic_kind);
@@ -359,7 +360,8 @@ pub fn describe_fit(
         return Some(format!("{series}{metric} = {}, at all {count} points", formula.text));
     }
     let power = power_law.is_good_fit().then(|| {
-        let (factor, exponent) = (power_law.factor, power_law.exponent);
+        let factor = power_law.factor;
+        let exponent = power_law.exponent;
         let error = power_law.std_error.unwrap_or_default();
         format!("{factor:.3} {param}^{exponent:.3} ± {error:.3}")
     });

@@ -33,18 +33,22 @@ pub fn execute(
     if budget.total > 1 {
         allocator::limit_retained_memory(plan.smallest_memory_limit / budget.total);
     }
-    let (budget, scenarios) = (&budget, &ScenarioCache::default());
+    let budget = &budget;
+    let scenarios = &ScenarioCache::default();
     let worker = || {
         // The runs of a point differ only in their seed, so reuse the resolved scenario and the engine.
-        let (mut previous, mut cached) = (None, None::<Replications>);
-        let (mut names, mut shares) = (Arc::default(), 1);
+        let mut previous = None;
+        let mut cached = None::<Replications>;
+        let mut names = Arc::default();
+        let mut shares = 1;
         move |job_index: u64| {
             let index =
                 usize::try_from(job_index).ok().and_then(|job_index| indices.get(job_index));
             let planned = &plan.runs[*index.expect("the job index should be in range")];
             let point_and_variant = (planned.point, planned.variant);
             if previous.replace(point_and_variant) != Some(point_and_variant) {
-                (cached, shares) = (None, budget.total.div_ceil(plan.concurrency_max(planned)));
+                cached = None;
+                shares = budget.total.div_ceil(plan.concurrency_max(planned));
             }
             loop {
                 // The reservation also covers the scenario, whose overlay can be larger than the nodes.
@@ -165,7 +169,8 @@ mod tests {
 
     #[test]
     fn reservations_never_exceed_the_budget() {
-        let (budget, used) = (Budget::new(4), AtomicU64::new(0));
+        let budget = Budget::new(4);
+        let used = AtomicU64::new(0);
         let reserve = |task: u64| {
             let _reservation = budget.reserve(1 + task % 4);
             let total = used.fetch_add(1 + task % 4, Ordering::SeqCst) + 1 + task % 4;

@@ -34,7 +34,8 @@ pub fn write_results(directory: &OutputPath, merged: &MergedSweep) -> io::Result
     // Rows usually have the same columns, so compare the names once per group.
     let groups = rows.chunk_by(RunRow::has_same_columns);
     let projected = groups.flat_map(|group| {
-        let (is_complete, columns) = (group[0].names().eq(columns.iter().copied()), &columns);
+        let is_complete = group[0].names().eq(columns.iter().copied());
+        let columns = &columns;
         group.iter().map(move |row| match is_complete {
             true => Cow::Borrowed(row),
             false => Cow::Owned(row.project(columns)),
@@ -65,7 +66,8 @@ pub fn write_results(directory: &OutputPath, merged: &MergedSweep) -> io::Result
 /// # Errors
 /// Fails if a value cannot be serialized.
 pub fn format_results(description: &SweepDescription, rows: &[RunRow]) -> io::Result<[String; 2]> {
-    let (columns, mut runs) = (all_columns(rows), Vec::new());
+    let columns = all_columns(rows);
+    let mut runs = Vec::new();
     write_runs_csv(&mut runs, &columns, rows.iter().map(|it| Cow::Owned(it.project(&columns))))?;
     Ok([serde_json::to_string(description)?, String::from_utf8(runs).map_err(io::Error::other)?])
 }
@@ -88,7 +90,8 @@ fn write_runs_csv<'r>(
 
 /// Returns the union of the columns of all rows. Variants may measure different metrics.
 fn all_columns(rows: &[RunRow]) -> Vec<&str> {
-    let (mut params, mut others): (Vec<&str>, Vec<&str>) = (Vec::new(), Vec::new());
+    let mut params: Vec<&str> = Vec::new();
+    let mut others: Vec<&str> = Vec::new();
     for group in rows.chunk_by(RunRow::has_same_columns) {
         let (row_params, row_others) = group[0].split_columns();
         for (all, row_columns) in [(&mut params, row_params), (&mut others, row_others)] {

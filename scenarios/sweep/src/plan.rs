@@ -150,7 +150,8 @@ fn add_requested_metrics(
 ) -> Result<Vec<(MetricExpr, format::SourceSpan)>, Vec<Diagnostic>> {
     let known = metrics::available_metrics(scenario.protocol.entry.metrics.clone());
     let known: Vec<&str> = known.map(|info| info.name).collect();
-    let (mut expressions, mut unknown) = (Vec::new(), Vec::new());
+    let mut expressions = Vec::new();
+    let mut unknown = Vec::new();
     for id in &overrides.measures {
         let name = sources.text(*id);
         if known.contains(&name) {
@@ -251,12 +252,14 @@ fn expand_grid(
             axes.iter().map(set).collect()
         })
         .collect();
-    let (mut point_settings, mut points) = (Vec::new(), Vec::new());
+    let mut point_settings = Vec::new();
+    let mut points = Vec::new();
     for point_index in 0..count {
         let mut rest = point_index;
         let mut indices = vec![0; lengths.len()];
         for (index, length) in indices.iter_mut().zip(&lengths).rev() {
-            (*index, rest) = (rest % length, rest / length);
+            *index = rest % length;
+            rest = rest / length;
         }
         let mut sets = Vec::new();
         let mut point = Vec::new();

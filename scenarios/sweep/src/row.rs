@@ -367,7 +367,8 @@ impl RunRow {
 
 /// Returns the value of [`LINK_OVERHEAD`], or `None` if there was no request.
 fn link_overhead(metrics: &Metrics) -> Option<f64> {
-    let (counters, background) = (&metrics.counters, metrics.background?);
+    let counters = &metrics.counters;
+    let background = metrics.background?;
     difference_per_request(
         metrics,
         counters.messages + background.sends,

@@ -88,7 +88,8 @@ pub fn read(name: &str, bytes: &[u8]) -> Result<Option<ShardContents>, ShardErro
     })?;
     let ShardHeader { mut build, sweep, ids } = header;
     let known: BTreeSet<&str> = ids.iter().map(String::as_str).collect();
-    let (mut rows, mut names) = (Vec::new(), Arc::default());
+    let mut rows = Vec::new();
+    let mut names = Arc::default();
     for (number, line) in lines.enumerate() {
         let row =
             RunRow::parse_with_build(line).filter(|(row, _)| known.contains(row.id().as_str()));
@@ -322,7 +323,8 @@ pub fn merge(
             }
         }
     }
-    let (mut rows, mut missing) = (Vec::new(), Vec::new());
+    let mut rows = Vec::new();
+    let mut missing = Vec::new();
     for id in ids {
         match by_id.remove(&id) {
             Some((row, _)) => rows.push(row),
@@ -338,7 +340,8 @@ fn check_same_sweep(
     name: &str,
     shard: &ShardContents,
 ) -> Result<(), ShardError> {
-    let (a, b) = (&known.description, &shard.description);
+    let a = &known.description;
+    let b = &shard.description;
     let difference = if a.model_version != b.model_version {
         format!("model versions {} and {}", a.model_version, b.model_version)
     } else if a.scenario_hash != b.scenario_hash {

@@ -706,7 +706,8 @@ mod tests {
         }
 
         fn assert_equivalent<M: Serialize>(msg: &M) {
-            let (seq, code) = (7, [1, 2, 3]);
+            let seq = 7;
+            let code = [1, 2, 3];
             let cached = || Cached(msg, Encoding::new(msg));
             let frames = [Frame::Msg { seq, msg, code }, Frame::Own(msg)];
             let cached_frames = [Frame::Msg { seq, msg: cached(), code }, Frame::Own(cached())];

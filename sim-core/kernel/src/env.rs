@@ -256,7 +256,8 @@ impl Env {
                 SimDuration::from_micros(u64::from(self.choices.next_listed(label, u32::MAX, true)))
             }
             ChoiceSource::Enumerated { .. } => {
-                let (min, max) = (sampler.min(), sampler.max());
+                let min = sampler.min();
+                let max = sampler.max();
                 let is_long = min < max && self.choices.next_listed(label, 2, true) == 1;
                 if is_long { max } else { min }
             }

@@ -82,7 +82,8 @@ impl Histogram {
         });
         bucket.count += 1;
         if ns >= bucket.longest {
-            (bucket.longest, bucket.end) = (ns, now);
+            bucket.longest = ns;
+            bucket.end = now;
         }
     }
 
@@ -214,7 +215,8 @@ mod tests {
     #[test]
     fn matches_exact_statistics() {
         let ms = SimDuration::from_millis;
-        let (min, max) = (SimDuration::ZERO, None);
+        let min = SimDuration::ZERO;
+        let max = None;
         let distributions = [
             Delay::Uniform { min, max: SimDuration::from_nanos(5_000) },
             Delay::Exponential { mean: ms(10), min, max },

@@ -174,12 +174,14 @@ impl MsgIdGenerator {
 
     /// Starts the sequence of an incarnation. Pass the incarnation of the node's boot event.
     pub const fn boot(&mut self, incarnation: u32) {
-        (self.incarnation, self.next) = (incarnation, 0);
+        self.incarnation = incarnation;
+        self.next = 0;
     }
 
     /// Returns the next message ID. Pass the same `origin` on every call.
     pub fn next(&mut self, origin: NodeId) -> MsgId {
-        let (incarnation, seq) = (self.incarnation, self.next);
+        let incarnation = self.incarnation;
+        let seq = self.next;
         self.next += 1;
         MsgId { origin, incarnation, seq }
     }

@@ -239,7 +239,8 @@ impl Invariant {
                 }
                 loop {
                     // Check the first instance on each node, then the second, and so on.
-                    let (mut first, mut others) = (Vec::with_capacity(remaining.len()), Vec::new());
+                    let mut first = Vec::with_capacity(remaining.len());
+                    let mut others = Vec::new();
                     for &entry in remaining.iter() {
                         let is_repeat = first
                             .last()
@@ -264,7 +265,8 @@ impl Invariant {
                 for (left, right) in
                     changed.flat_map(|left| (0..layers.len()).map(move |it| (left, it)))
                 {
-                    let (a, b) = (&layers[left.min(right)], &layers[left.max(right)]);
+                    let a = &layers[left.min(right)];
+                    let b = &layers[left.max(right)];
                     if a.node == b.node || !a.is_up || !b.is_up || instance(left) != instance(right)
                     {
                         continue;

@@ -211,8 +211,8 @@ mod tests {
 
     #[test]
     fn complete_graph_matches_its_explicit_edges() {
-        let (implicit, explicit) =
-            (Overlay::complete(5), Overlay::from_edges(5, Overlay::complete(5).edges()));
+        let implicit = Overlay::complete(5);
+        let explicit = Overlay::from_edges(5, Overlay::complete(5).edges());
         assert_eq!(explicit.edges().count(), 10);
         for node in (0..5).map(NodeId) {
             assert!(implicit.neighbors(node).eq(explicit.neighbors(node)));

@@ -191,7 +191,8 @@ mod tests {
 
     #[test]
     fn id_ranges_match_the_iterator() {
-        let (complete, edgeless) = (Overlay::complete(6), Overlay::from_edges(6, []));
+        let complete = Overlay::complete(6);
+        let edgeless = Overlay::from_edges(6, []);
         for from in (0..6).map(NodeId) {
             for group in [Group::All, Group::Others, Group::Neighbors] {
                 for first in 0..3 {

@@ -127,7 +127,8 @@ pub fn sanitize(text: &str, max_bytes: usize) -> String {
 impl fmt::Display for Text {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("\"")?;
-        let (text, mut previous) = (self.unpadded(), ' ');
+        let text = self.unpadded();
+        let mut previous = ' ';
         let is_padded = text.len() < self.0.len();
         for c in text.chars() {
             match c {

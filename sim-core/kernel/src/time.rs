@@ -138,7 +138,9 @@ impl fmt::Display for RoundedDuration {
         let unit = u128::from(unit);
         let mut digits = (u128::from(ns) * scale + unit / 2) / unit;
         while decimals > 0 && digits % 10 == 0 {
-            (digits, scale, decimals) = (digits / 10, scale / 10, decimals - 1);
+            digits = digits / 10;
+            scale = scale / 10;
+            decimals = decimals - 1;
         }
         write!(f, "{}", digits / scale)?;
         if decimals > 0 {
@@ -199,7 +201,8 @@ impl FromStr for SimDuration {
         let end = text
             .find(|c: char| !(c.is_ascii_digit() || c == '.' || c == '_'))
             .unwrap_or(text.len());
-        let (number, unit) = (&text[..end], text[end..].trim_start());
+        let number = &text[..end];
+        let unit = text[end..].trim_start();
         let (integer_part, fraction) = number.split_once('.').unwrap_or((number, ""));
         if !integer_part.starts_with(|c: char| c.is_ascii_digit()) || fraction.contains('.') {
             return Err(ParseDurationError::MissingNumber);

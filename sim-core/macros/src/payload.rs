@@ -31,7 +31,8 @@ fn try_expand(
     item: &TokenStream,
     dependencies: Dependencies,
 ) -> syn::Result<TokenStream> {
-    let (mut has_display, mut copy) = (false, None);
+    let mut has_display = false;
+    let mut copy = None;
     let options = syn::meta::parser(|option| {
         if option.path.is_ident("Display") {
             has_display = true;
@@ -54,7 +55,8 @@ fn try_expand(
             (Some(quote!(::stormglass)), Some(quote!(#[serde(crate = "::stormglass::serde")])))
         }
     };
-    let (mut derived_display, mut ron_display) = (None, None);
+    let mut derived_display = None;
+    let mut ron_display = None;
     if !has_display && has_display_attribute(&input) {
         derived_display = Some(quote!(#root::derive_more::Display));
     } else if !has_display && dependencies == Dependencies::Stormglass {

@@ -89,10 +89,12 @@ fn expand_struct(input: &DeriveInput, fields: &Fields, options: &Options) -> Res
 }
 
 fn expand_enum(name: &Ident, data: &DataEnum, options: &Options) -> Result<TokenStream> {
-    let (mut keywords, mut descriptions, mut values) = (Vec::new(), Vec::new(), Vec::new());
+    let mut keywords = Vec::new();
+    let mut descriptions = Vec::new();
+    let mut values = Vec::new();
     for variant in &data.variants {
-        let (ident, options) =
-            (&variant.ident, Options::parse(&variant.attrs, "setting", VARIANT_KEYS)?);
+        let ident = &variant.ident;
+        let options = Options::parse(&variant.attrs, "setting", VARIANT_KEYS)?;
         keywords.push(options.keyword(ident));
         descriptions.push(help_text(&variant.attrs));
         let value = read_fields(&quote!(#name::#ident), &variant.fields)?;
@@ -193,7 +195,8 @@ fn read_parameter(
     let default = if computed_default.is_none() { options.get("default") } else { None };
     let default = optional(default.map(|it| ron(it.clone())));
     let computed_default = optional(computed_default.map(|it| quote!(&(#it))));
-    let (only, values) = (options.ron_list("options")?, options.ron_list("vary")?);
+    let only = options.ron_list("options")?;
+    let values = options.ron_list("vary")?;
     let forfeits = options.get("forfeits").map(|properties| quote!(.forfeits(#properties)));
     Ok(quote! {
         #parameter_type::from_value(reader.read(&__metadata::Parameter {

@@ -329,7 +329,8 @@ fn half_slopes(logs: &[(f64, f64)]) -> (Option<(f64, f64)>, bool) {
     if half < 3 {
         return (None, false);
     }
-    let (first, last) = (&logs[..half], &logs[logs.len() - half..]);
+    let first = &logs[..half];
+    let last = &logs[logs.len() - half..];
     let (Some(first), Some(last)) = (Regression::fit(first), Regression::fit(last)) else {
         return (None, false);
     };
@@ -371,7 +372,8 @@ mod tests {
             for percent in 1..=5_u32 {
                 let mut rng = ChaCha8Rng::seed_from_u64(u64::from(percent));
                 let noise = f64::from(percent) / 100.0;
-                let (mut ranked_first, mut missed) = (0, 0);
+                let mut ranked_first = 0;
+                let mut missed = 0;
                 for _ in 0..1000 {
                     let ranking = ComplexityRanking::fit(&noisy_points(class, noise, &mut rng))
                         .expect("the points should be usable");

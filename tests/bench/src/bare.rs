@@ -132,7 +132,8 @@ fn ping_pong(mut queue: impl PriorityQueue, deliveries: u64) -> RunStats {
 }
 
 fn hold(mut queue: impl PriorityQueue, nodes: u32, in_flight: u32, deliveries: u64) -> RunStats {
-    let (mut random, mut fingerprint) = (Random::new(1), Fingerprint(1));
+    let mut random = Random::new(1);
+    let mut fingerprint = Fingerprint(1);
     let latency = Exponential::new();
     for index in 0..in_flight {
         queue.push(QueueEntry {
@@ -162,8 +163,10 @@ fn hold(mut queue: impl PriorityQueue, nodes: u32, in_flight: u32, deliveries: u
 
 fn eager(mut queue: impl PriorityQueue, mut seen: Vec<bool>) -> RunStats {
     let nodes = u32::try_from(seen.len()).expect("the node count fits in a u32");
-    let (mut random, mut fingerprint) = (Random::new(1), Fingerprint(1));
-    let (mut delivered, mut pending_max) = (0, 0);
+    let mut random = Random::new(1);
+    let mut fingerprint = Fingerprint(1);
+    let mut delivered = 0;
+    let mut pending_max = 0;
     seen[0] = true;
     broadcast(&mut queue, &mut random, nodes, 0, 0);
     while let Some(entry) = queue.pop() {
@@ -186,8 +189,10 @@ fn broadcast(queue: &mut impl PriorityQueue, random: &mut Random, nodes: u32, fr
 
 fn gossip(mut queue: impl PriorityQueue, mut seen: Vec<bool>) -> RunStats {
     let nodes = u32::try_from(seen.len()).expect("the node count fits in a u32");
-    let (mut random, mut fingerprint) = (Random::new(1), Fingerprint(1));
-    let (mut delivered, mut pending_max) = (0, 0);
+    let mut random = Random::new(1);
+    let mut fingerprint = Fingerprint(1);
+    let mut delivered = 0;
+    let mut pending_max = 0;
     seen[0] = true;
     push_rumor(&mut queue, &mut random, nodes, 0, 0);
     while let Some(entry) = queue.pop() {
@@ -216,8 +221,11 @@ fn push_rumor(
 
 /// Simulates log replication: node 0 sends each command to all other nodes and counts their acknowledgments.
 fn log(mut queue: impl PriorityQueue, nodes: u32, commands: u32) -> RunStats {
-    let (mut random, mut fingerprint) = (Random::new(1), Fingerprint(1));
-    let (mut delivered, mut pending_max, mut committed) = (0, 0, 0);
+    let mut random = Random::new(1);
+    let mut fingerprint = Fingerprint(1);
+    let mut delivered = 0;
+    let mut pending_max = 0;
+    let mut committed = 0;
     let mut acks = vec![0; commands as usize];
     // The out-of-range node ID `nodes` marks the arrival of a new command.
     let command =

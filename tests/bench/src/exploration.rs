@@ -80,8 +80,8 @@ impl Model {
                 (from..from + 1, Message::Promise(state.vote))
             }
             Some((from, Message::Promise(vote))) if state.proposal.is_none() => {
-                (state.promises, state.highest_vote) =
-                    (state.promises | 1 << from, state.highest_vote.max(vote));
+                state.promises = state.promises | 1 << from;
+                state.highest_vote = state.highest_vote.max(vote);
                 if !is_quorum(state.promises) {
                     return;
                 }
@@ -90,7 +90,8 @@ impl Model {
                 (0..self.nodes, Message::Accept(value))
             }
             Some((from, Message::Accept(value))) if from + 1 >= state.promised => {
-                (state.promised, state.vote) = (from + 1, Some((from + 1, value)));
+                state.promised = from + 1;
+                state.vote = Some((from + 1, value));
                 (from..from + 1, Message::Accepted)
             }
             Some((from, Message::Accepted)) if !is_quorum(state.acceptances) => {
@@ -173,7 +174,8 @@ impl Actor for Model {
         message: Message,
         out: &mut Out<Self>,
     ) {
-        let (mut next, input) = (**state, Some((usize::from(from) as u8, message)));
+        let mut next = **state;
+        let input = Some((usize::from(from) as u8, message));
         self.handle(&mut next, usize::from(id) as u8, input, &mut |to, message| {
             out.send(usize::from(to).into(), message)
         });
@@ -240,13 +242,14 @@ pub fn compare() -> Result<(), Box<dyn Error>> {
                 .args(["explore-child", name, &index.to_string()])
                 .output()?;
             let sample: Sample = serde_json::from_slice(&output.stdout)?;
-            let (states, seconds) = (sample.deliveries, sample.run_ns as f64 / 1e9);
+            let states = sample.deliveries;
+            let seconds = sample.run_ns as f64 / 1e9;
             let (our_states, our_seconds) = *ours.get_or_insert((states, seconds));
             if states != our_states {
                 return Err(format!("{name} found {states} states instead of {our_states}").into());
             }
-            let (speed, bytes) =
-                (states as f64 / seconds, (sample.bytes_peak - sample.bytes_start) / states);
+            let speed = states as f64 / seconds;
+            let bytes = (sample.bytes_peak - sample.bytes_start) / states;
             let ratio = seconds / our_seconds;
             println!(
                 "| Paxos, {nodes} nodes, {proposers} proposers | {name} | {states} | {speed:.0} | {ratio:.1} | {bytes} |"

@@ -49,7 +49,8 @@ impl Random {
     pub fn three_others(&mut self, me: u32, nodes: u32) -> [u32; 3] {
         let a = self.other(me, nodes);
         loop {
-            let (b, c) = (self.other(me, nodes), self.other(me, nodes));
+            let b = self.other(me, nodes);
+            let c = self.other(me, nodes);
             if a != b && b != c && a != c {
                 return [a, b, c];
             }

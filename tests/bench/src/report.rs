@@ -179,7 +179,8 @@ impl Results {
             values: workloads.iter().map(row).collect(),
             value: Axis::log("nanoseconds"),
         };
-        let (x, y) = (Axis::linear("simulator"), Axis::linear("workload"));
+        let x = Axis::linear("simulator");
+        let y = Axis::linear("workload");
         let mut chart = Chart::from_heat_map("CPU time per delivered message", x, y, heat_map);
         chart.subtitle = "Median of interleaved runs, in nanoseconds. Lower is better.".into();
         chart.notes = vec!["A dash marks a workload that is too large for a simulator, or is not implemented for it.".into()];

@@ -133,7 +133,8 @@ where
 }
 
 pub fn ms(min: u64, max: u64) -> Delay {
-    let (min, max) = (SimDuration::from_millis(min), SimDuration::from_millis(max));
+    let min = SimDuration::from_millis(min);
+    let max = SimDuration::from_millis(max);
     Delay::Uniform { min, max }
 }
 

@@ -163,10 +163,12 @@ mod tests {
     #[test]
     fn pop_order_matches_event_queue() {
         for (pending, spread) in [(1, 10), (50, 1_000), (3_000, 50), (3_000, 1 << 40)] {
-            let (mut wheel, mut queue, mut random) =
-                (Wheel::default(), EventQueue::new(), Random::new(pending));
+            let mut wheel = Wheel::default();
+            let mut queue = EventQueue::new();
+            let mut random = Random::new(pending);
             let mut push = |wheel: &mut Wheel, queue: &mut EventQueue, now: u64, handle: u32| {
-                let (at, node) = (now + random.below(spread), 0);
+                let at = now + random.below(spread);
+                let node = 0;
                 let entry = QueueEntry { at, node, handle };
                 wheel.push(entry);
                 queue.push(entry);

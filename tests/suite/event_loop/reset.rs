@@ -77,7 +77,8 @@ impl Protocol for AllEffects {
 
 fn setup(seed: u64, faults: Vec<Fault>) -> Setup {
     let mut setup = Setup::new(NODES, seed);
-    let (min, max) = (SimDuration::from_millis(1), SimDuration::from_millis(9));
+    let min = SimDuration::from_millis(1);
+    let max = SimDuration::from_millis(9);
     let distribution = Delay::Uniform { min, max };
     setup.network.default_channel.latency =
         distribution.sampler().expect("the delay distribution should be valid");

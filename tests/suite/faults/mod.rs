@@ -91,7 +91,8 @@ impl Protocol for ScriptedProcess {
                 self.request_count += 1;
                 match input {
                     Command::ReadClocks => {
-                        let (wall, monotonic) = (fx.now(), fx.monotonic());
+                        let wall = fx.now();
+                        let monotonic = fx.monotonic();
                         let ms = |time: LocalTime| time.as_nanos() / 1_000_000;
                         fx.indicate(Output(format!("{}/{}", ms(wall), ms(monotonic))));
                     }

@@ -174,10 +174,8 @@ fn ending_a_fault_keeps_others_of_its_kind_active() {
     let node = NodeId(1);
     let processing = |n| Action::Slow { node, processing: fixed_delay(n) };
     let disk = |n| Action::Disk { node, kind: DiskFault::Slow(fixed_delay(n)) };
-    let (first, second) = (
-        [FaultDuration::Until(ms(10)), FaultDuration::Forever],
-        [FaultDuration::Forever, FaultDuration::Until(ms(10))],
-    );
+    let first = [FaultDuration::Until(ms(10)), FaultDuration::Forever];
+    let second = [FaultDuration::Forever, FaultDuration::Until(ms(10))];
     assert_eq!(run_with_both(&processing, first, Command::Count), "23.000 n1 count 1");
     assert_eq!(run_with_both(&processing, second, Command::Count), "25.000 n1 count 1");
     assert_eq!(run_with_both(&disk, first, Command::Write(7)), "23.000 n1 wrote 7");
@@ -213,7 +211,8 @@ fn omissions_are_counted_on_both_sides() {
         (2, 0, Command::Send(2, unicast(1))),
         (6, 1, Command::Send(3, unicast(0))),
     ];
-    let (never, always) = (Probability::NEVER, Probability::ALWAYS);
+    let never = Probability::NEVER;
+    let always = Probability::ALWAYS;
     let (output, outcome) = run(Setup::new(3, 0), vec![omit(always, never)], &requests);
     assert_eq!(output, ["3.000 n1 2 from n0", "7.000 n0 3 from n1"]);
     assert_eq!((outcome.faults[0].fired, outcome.counters.omitted), (2, 2));

@@ -145,10 +145,8 @@ fn compare_orders<T: Timestamp>(events: &[StampedEvent<T>]) -> OrderComparison {
     let mut comparison = OrderComparison::default();
     for (index, event) in events.iter().enumerate() {
         for (earlier, old) in events[..index].iter().enumerate() {
-            let (forward, backward) = (
-                old.timestamp.causal_cmp(&event.timestamp),
-                event.timestamp.causal_cmp(&old.timestamp),
-            );
+            let forward = old.timestamp.causal_cmp(&event.timestamp);
+            let backward = event.timestamp.causal_cmp(&old.timestamp);
             assert_eq!(
                 forward,
                 backward.map(std::cmp::Ordering::reverse),
@@ -265,7 +263,8 @@ impl Protocol for HlcNode {
 
 impl HlcNode {
     fn on_tick(&mut self, fx: &mut impl Effects<Self>) {
-        let (me, nodes) = (fx.me(), fx.nodes());
+        let me = fx.me();
+        let nodes = fx.nodes();
         let tick_ns = i64::try_from(TICK.as_nanos()).expect("the duration should fit in an i64");
         let pt = fx.now().as_nanos().div_euclid(tick_ns);
         let wall = || LocalTime::from_nanos(pt);
@@ -323,7 +322,8 @@ fn run_hlc_group(
 #[test]
 #[ignore = "slow: statistical"]
 fn published_hybrid_clocks_stay_close_to_physical_ones() {
-    let (skew, ppm) = (SimDuration::from_millis(20), 1_000);
+    let skew = SimDuration::from_millis(20);
+    let ppm = 1_000;
     // Twice the skew plus twice the drift over one second, in ticks, plus one because readings are truncated to ticks.
     let eps = 2 * 20 + 2 + 1;
     for nodes in [2, 3, 5, 8] {

@@ -15,7 +15,8 @@ use super::{assert_within_tolerance, seed_sets};
 
 fn setup(nodes: u32, seed: u64) -> Setup {
     let mut setup = Setup::new(nodes, seed);
-    let (min, max) = (SimDuration::from_millis(1), SimDuration::from_millis(10));
+    let min = SimDuration::from_millis(1);
+    let max = SimDuration::from_millis(10);
     let latency = Delay::Uniform { min, max };
     setup.network.default_channel.latency =
         latency.sampler().expect("the delay distribution should be valid");

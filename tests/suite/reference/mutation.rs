@@ -102,8 +102,10 @@ impl Diff {
         let indications: Vec<_> = indications.collect();
         let (index, mut node, bytes) =
             *indications.get(random_below(indications.len().max(1), rng))?;
-        let (mut bytes, mut moment) = (bytes.clone(), self.0[index].1.moment);
-        let (mut diff, mut position) = (self.clone(), index + 1);
+        let mut bytes = bytes.clone();
+        let mut moment = self.0[index].1.moment;
+        let mut diff = self.clone();
+        let mut position = index + 1;
         diff.0[index].0 = Side::Original;
         match random_below(8, rng) {
             0 => return Some(diff),

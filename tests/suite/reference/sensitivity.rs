@@ -157,8 +157,10 @@ fn measure(case: &Case<'_>, history: &[RecordedObservation]) -> Vec<MeasuredValu
 
 #[test]
 fn a_duplicated_or_dropped_output_is_detected() {
-    let (mut per_protocol, mut ports) = (BTreeMap::<&str, usize>::new(), BTreeSet::new());
-    let (mut failures, mut used) = (BTreeMap::new(), BTreeSet::new());
+    let mut per_protocol = BTreeMap::<&str, usize>::new();
+    let mut ports = BTreeSet::new();
+    let mut failures = BTreeMap::new();
+    let mut used = BTreeSet::new();
     let mut detected = BTreeSet::new();
     for path in files() {
         for base in small_scenarios(&mut Sources::new(), path) {
@@ -207,8 +209,9 @@ fn a_duplicated_or_dropped_output_is_detected() {
                 for ((index, output), mutation) in
                     outputs.flat_map(|it| [(it, Mutation::Duplicate), (it, Mutation::Drop)])
                 {
-                    let (port, kind, mut mutant) =
-                        (case.reference.port, kind(&case, &output.observation), history.clone());
+                    let port = case.reference.port;
+                    let kind = kind(&case, &output.observation);
+                    let mut mutant = history.clone();
                     is_used = true;
                     ports.insert(port);
                     match mutation {

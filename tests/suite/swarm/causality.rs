@@ -32,7 +32,8 @@ pub fn check(run: &Run) -> Result<bool, String> {
             let expected = histories[index][predecessor].then_some(Ordering::Less);
             let actual = earlier.partial_cmp(vector);
             if actual != expected {
-                let (old, new) = (old.id, new.id);
+                let old = old.id;
+                let new = new.id;
                 return Err(format!(
                     "events {old} and {new} should be ordered {expected:?}, but timestamps {earlier} and {vector} give {actual:?}"
                 ));

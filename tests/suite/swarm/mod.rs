@@ -48,7 +48,8 @@ fn check_engine(run: &Run, scenario: &Scenario) -> bool {
 fn every_protocol_passes_with_random_settings_and_faults(runs: u64) {
     let names = builtin_registry().entries().iter().map(|entry| entry.info.name);
     let mut missing: BTreeSet<&str> = names.collect();
-    let (mut total, mut inconclusive) = (0, 0);
+    let mut total = 0;
+    let mut inconclusive = 0;
     for_each_search(|search| {
         missing.remove(search.scenario.protocol_name);
         search.run(SearchSeeds::unsharded(1, runs), 2, &never_cancel, &mut |trial| {
@@ -103,7 +104,8 @@ in_both_tiers!(library_runs_account_for_every_message, 1_000, 20_000);
 /// unnoticed.
 #[test]
 fn every_declared_setting_is_sampled() {
-    let (mut declared, mut sampled) = (BTreeSet::new(), BTreeSet::new());
+    let mut declared = BTreeSet::new();
+    let mut sampled = BTreeSet::new();
     for_each_search(|search| {
         let mut unset: BTreeSet<&str> =
             search::varied_settings(search.scenario).into_iter().collect();

@@ -177,8 +177,8 @@ impl ManagedNode<'_> {
         if !became_idle && status.now < self.next_report_at {
             return;
         }
-        (self.last_report, self.next_report_at) =
-            (Some(current), status.now.after(STATUS_INTERVAL));
+        self.last_report = Some(current);
+        self.next_report_at = status.now.after(STATUS_INTERVAL);
         self.parent.send(&FromNode::Status {
             is_idle: status.is_quiescent,
             sent: status.sent,

@@ -367,13 +367,16 @@ impl Coordinator<'_> {
         let now = self.clock.now().as_nanos();
         for index in 0..self.nodes.len() {
             let node = &self.nodes[index];
-            let (id, incarnation) = (node.id, node.incarnation + 1);
+            let id = node.id;
+            let incarnation = node.incarnation + 1;
             if let State::Down(Some((at, disk_lost))) = node.state
                 && at <= now
             {
                 let (process, stdin) = self.spawn(id, incarnation)?;
                 let node = &mut self.nodes[index];
-                (node.process, node.stdin, node.incarnation) = (process, stdin, incarnation);
+                node.process = process;
+                node.stdin = stdin;
+                node.incarnation = incarnation;
                 node.is_idle = false;
                 node.state = State::Restarting(disk_lost);
             }

@@ -52,7 +52,8 @@ fn find_recordings(path: &Path) -> io::Result<Vec<PathBuf>> {
 /// Returns [`io::ErrorKind::NotFound`] if there is no recording. Also fails if a recording is unreadable or comes from
 /// another version of Stormglass.
 pub fn read_recordings(path: &Path) -> io::Result<(Vec<RecordingFile>, Vec<String>)> {
-    let (mut recordings, mut notes) = (Vec::new(), Vec::new());
+    let mut recordings = Vec::new();
+    let mut notes = Vec::new();
     for file in find_recordings(path)? {
         match RecordingFile::read(file) {
             Ok(recording) => recordings.push(recording),
@@ -131,9 +132,11 @@ impl RecordingFile {
     /// Returns a sentence for each restart, crash and interruption of the process.
     #[must_use]
     pub fn lifecycle(&self, scenario: &Scenario) -> Vec<String> {
-        let (instance, entries) = (&self.contents.header.instance, &self.contents.entries);
+        let instance = &self.contents.header.instance;
+        let entries = &self.contents.entries;
         let nodes: Vec<String> = instance.local_nodes.iter().map(NodeId::to_string).collect();
-        let (nodes, time) = (nodes.join(", "), |at: SimTime| at.since(SimTime::ZERO).rounded());
+        let nodes = nodes.join(", ");
+        let time = |at: SimTime| at.since(SimTime::ZERO).rounded();
         let mut events = Vec::new();
         for entry in entries {
             match entry {

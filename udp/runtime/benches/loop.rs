@@ -148,7 +148,8 @@ impl Listener for BenchListener {
                 let trip = status.now.as_nanos() - self.last_received_at.as_nanos();
                 self.round_trips.push(trip);
             }
-            (self.received, self.last_received_at) = (status.received, status.now);
+            self.received = status.received;
+            self.last_received_at = status.now;
         }
         if status.received >= self.target_messages {
             self.stop.store(true, Ordering::Relaxed);
@@ -269,7 +270,8 @@ fn loop_round_trips(recording_dir: Option<&Path>) -> Vec<u64> {
         bound
     };
     let thread = std::thread::spawn({
-        let (bind, barrier) = (bind.clone(), Arc::clone(&barrier));
+        let bind = bind.clone();
+        let barrier = Arc::clone(&barrier);
         move || {
             run_event_loop(bind(PONG, &barrier), &[PONG], 1, echo, None);
         }
@@ -283,7 +285,8 @@ fn loop_round_trips(recording_dir: Option<&Path>) -> Vec<u64> {
 /// Returns the round-trip times between two raw sockets on separate threads, in nanoseconds.
 fn raw_socket_round_trips() -> Vec<u64> {
     let socket = || UdpSocket::bind(any_port()).expect("the socket can be bound");
-    let (ping, pong) = (socket(), socket());
+    let ping = socket();
+    let pong = socket();
     let target = pong.local_addr().expect("the socket is bound");
     let thread = std::thread::spawn(move || {
         let mut buffer = [0; 2_048];
@@ -292,7 +295,8 @@ fn raw_socket_round_trips() -> Vec<u64> {
             pong.send_to(&buffer[..length], from).expect("the send succeeds");
         }
     });
-    let (payload, mut buffer) = ([1; PAYLOAD], [0; 2_048]);
+    let payload = [1; PAYLOAD];
+    let mut buffer = [0; 2_048];
     let mut trips = Vec::new();
     for _ in 0..=ROUND_TRIPS {
         let start = Instant::now();
@@ -352,10 +356,14 @@ fn main() {
     assert_eq!(wire::encode(&Probe::new(true)).len(), PAYLOAD);
     let directory = tempfile::TempDir::new().expect("a temporary directory can be created");
     let recording_dir = Some(directory.path());
-    let (mut baseline, mut unbatched, mut unbatched_recorded) =
-        (Vec::new(), Vec::new(), Vec::new());
-    let (mut coalesced, mut coalesced_recorded) = (Vec::new(), Vec::new());
-    let (mut baseline_trips, mut trip, mut trip_recorded) = (Vec::new(), Vec::new(), Vec::new());
+    let mut baseline = Vec::new();
+    let mut unbatched = Vec::new();
+    let mut unbatched_recorded = Vec::new();
+    let mut coalesced = Vec::new();
+    let mut coalesced_recorded = Vec::new();
+    let mut baseline_trips = Vec::new();
+    let mut trip = Vec::new();
+    let mut trip_recorded = Vec::new();
     for _ in 0..ROUNDS {
         baseline.push(raw_socket_throughput(UNBATCHED));
         unbatched.push(loop_throughput(UNBATCHED, 1, None));
@@ -393,13 +401,15 @@ fn main() {
         ("event loop", &trip),
         ("  with recording", &trip_recorded),
     ] {
-        let (half, most) = (median_quantile_us(rounds, 0.5), median_quantile_us(rounds, 0.99));
+        let half = median_quantile_us(rounds, 0.5);
+        let most = median_quantile_us(rounds, 0.99);
         println!("{name:<34}{half:>12.1}{most:>12.1}{:>10.2}", half / base);
     }
     println!("\n{:<34}{:>12}{:>12}", "timer lateness", "p50 us", "p99 us");
     for timeout in [100, 700, 2_500].map(Duration::from_micros) {
         let rounds: Vec<_> = (0..ROUNDS).map(|_| timer_lateness(timeout)).collect();
-        let (p50, p99) = (median_quantile_us(&rounds, 0.5), median_quantile_us(&rounds, 0.99));
+        let p50 = median_quantile_us(&rounds, 0.5);
+        let p99 = median_quantile_us(&rounds, 0.99);
         println!("{:<34}{p50:>12.1}{p99:>12.1}", format!("{timeout:?}"));
     }
 }

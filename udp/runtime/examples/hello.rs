@@ -61,7 +61,8 @@ pub fn main() -> Result<(), Box<dyn Error>> {
     }
 
     // Each node keeps running until its last messages are acknowledged.
-    let (node0, node1) = (node0.stop()?.stats, node1.stop()?.stats);
+    let node0 = node0.stop()?.stats;
+    let node1 = node1.stop()?.stats;
     writeln!(
         out,
         "node 0 sent {} messages, node 1 sent {}",

@@ -92,7 +92,9 @@ fn unix_offset() -> i64 {
     // The thread can be preempted between two readings, so take several samples and use the one that took the least
     // time.
     let sample = |_| {
-        let (before, unix, after) = (monotonic_time(), unix_time(), monotonic_time());
+        let before = monotonic_time();
+        let unix = unix_time();
+        let after = monotonic_time();
         (after - before, unix - before.midpoint(after))
     };
     (0..8).map(sample).min().map_or(0, |(_, offset)| offset)

@@ -185,7 +185,8 @@ impl ClockSync {
     pub(crate) fn assume(&mut self, elapsed: SimDuration) -> Clock {
         let now = (self.read_clock)();
         let epoch = (now + SETUP_TIME).saturating_sub_unsigned(elapsed.as_nanos());
-        (self.estimate, self.final_at) = (Some((epoch, Alignment::MANUAL)), now);
+        self.estimate = Some((epoch, Alignment::MANUAL));
+        self.final_at = now;
         Clock::from_monotonic_epoch(epoch)
     }
 
@@ -262,7 +263,8 @@ mod tests {
                 read_clock: || LOCAL_TIME.get(),
                 ..ClockSync::new(NodeId(id), 3, 0, id.into())
             });
-            let (mut in_flight, mut finished) = (Vec::<(i64, Probe)>::new(), [false; 3]);
+            let mut in_flight = Vec::<(i64, Probe)>::new();
+            let mut finished = [false; 3];
             for now in 0..6_000 {
                 for (id, node) in nodes.iter_mut().enumerate() {
                     LOCAL_TIME.set(now * MILLISECOND + offsets[id]);

@@ -368,7 +368,8 @@ impl Replay {
             let replayed = self.unmatched_outputs.pop_front();
             self.outputs += 1;
             if Some(recorded) != replayed.as_ref() {
-                let (position, recorded) = (self.outputs, Some(recorded.clone()));
+                let position = self.outputs;
+                let recorded = Some(recorded.clone());
                 return self.record_divergence(DivergenceKind::Output {
                     position,
                     recorded,

@@ -102,7 +102,8 @@ impl LoopStats {
             delay_too_long,
             ..
         } = self.messages;
-        let (sockets, datagrams) = (&self.sockets, &self.datagrams);
+        let sockets = &self.sockets;
+        let datagrams = &self.datagrams;
         if let Some(rule) = datagrams.violated_invariant() {
             return Some(rule);
         }

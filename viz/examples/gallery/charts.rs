@@ -21,7 +21,8 @@ pub fn messages() -> Chart {
         let points = sizes.iter().enumerate().map(|(index, n)| {
             let sign = if index % 2 == 0 { 1.0 } else { -1.0 };
             let y = cost(*n) * (1.0 + sign * relative_error / 4.0);
-            let (low, high) = (y * (1.0 - relative_error), y * (1.0 + relative_error));
+            let low = y * (1.0 - relative_error);
+            let high = y * (1.0 + relative_error);
             Point { x: *n, y, low, high }
         });
         let theory_points = sizes.iter().map(|n| (*n, cost(*n))).collect();

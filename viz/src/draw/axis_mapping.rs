@@ -49,16 +49,19 @@ impl AxisMapping {
         values: impl Iterator<Item = f64>,
         limits: AxisLimits,
     ) -> AxisMapping {
-        let (mut low, mut high) = (f64::INFINITY, f64::NEG_INFINITY);
+        let mut low = f64::INFINITY;
+        let mut high = f64::NEG_INFINITY;
         for value in values.filter(|value| is_plottable(axis.scale, *value)) {
-            (low, high) = (low.min(value), high.max(value));
+            low = low.min(value);
+            high = high.max(value);
         }
         let explicit_range = axis.range.filter(|(from, to)| {
             from != to && is_plottable(axis.scale, from.min(*to)) && to.is_finite()
         });
         let limits = if explicit_range.is_some() { AxisLimits::Exact } else { limits };
         if let Some((from, to)) = explicit_range {
-            (low, high) = (from.min(to), from.max(to));
+            low = from.min(to);
+            high = from.max(to);
         }
         let mut mapping = AxisMapping {
             scale: axis.scale,
@@ -181,7 +184,8 @@ impl AxisMapping {
 
     fn add_linear_ticks(&mut self, limits: AxisLimits) {
         if self.low > self.high {
-            (self.low, self.high) = (0.0, 1.0);
+            self.low = 0.0;
+            self.high = 1.0;
         }
         // Start at zero unless that would squeeze the data into the upper half.
         if limits != AxisLimits::Exact && self.low > 0.0 && self.low <= self.high / 2.0 {
@@ -220,7 +224,8 @@ impl AxisMapping {
 
     fn add_log_ticks(&mut self, limits: AxisLimits) {
         if self.low > self.high || self.low <= 0.0 {
-            (self.low, self.high) = (1.0, 10.0);
+            self.low = 1.0;
+            self.high = 10.0;
         }
         if limits != AxisLimits::Exact || self.low == self.high {
             let span = ln(self.high) - ln(self.low);
@@ -229,8 +234,8 @@ impl AxisMapping {
             self.low = exp(ln(self.low) - margin);
             self.high = exp(ln(self.high) + margin);
         }
-        let (first, last) =
-            (floor_log10(self.low * (1.0 - 1e-9)) + 1, floor_log10(self.high * (1.0 + 1e-9)));
+        let first = floor_log10(self.low * (1.0 - 1e-9)) + 1;
+        let last = floor_log10(self.high * (1.0 + 1e-9));
         let decades = last - first + 1;
         if decades <= 2 {
             self.add_subdecade_ticks(first, last);

@@ -198,7 +198,8 @@ pub(crate) fn draw_axes<P: Painter>(
 /// Draws the minor ticks on the left and bottom axes.
 pub(crate) fn draw_minor_ticks<P: Painter>(root: &Root<P>, plot: &Plot<P>) -> DrawResult {
     const LENGTH: i32 = 250;
-    let (x, y) = (plot.as_coord_spec().x_spec(), plot.as_coord_spec().y_spec());
+    let x = plot.as_coord_spec().x_spec();
+    let y = plot.as_coord_spec().y_spec();
     let corner = (x.clamp_to_range(f64::MIN), y.clamp_to_range(f64::MIN));
     let below = x.minor_ticks().map(|x| ((x, corner.1), (0, LENGTH)));
     let left = y.minor_ticks().map(|y| ((corner.0, y), (-LENGTH, 0)));

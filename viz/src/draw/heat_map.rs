@@ -98,7 +98,8 @@ fn draw_color_bar<P: Painter>(
     let position = (left, frame.top - 16.0);
     frame::draw_text(root, position, HPos::Left, TICK_LABEL_SIZE, ColorRole::Text, &mapping.title)?;
     let x_axis = AxisMapping::categorical(&[], &Axis::default());
-    let (low, high) = (mapping.clamp_to_range(f64::MIN), mapping.clamp_to_range(f64::MAX));
+    let low = mapping.clamp_to_range(f64::MIN);
+    let high = mapping.clamp_to_range(f64::MAX);
     let steps: Vec<Rectangle<(f64, f64)>> = (0..STEPS)
         .map(|step| {
             // Each rectangle extends to the top and is partly covered by the next, which avoids seams.

@@ -81,7 +81,8 @@ impl Legend {
             let (x, y) = if self.is_beside_plot {
                 (frame.right + 2.0 * GAP, frame.top + 8.0 + to_f64(index) * LINE_HEIGHT)
             } else {
-                let (row, column) = (index / self.columns, index % self.columns);
+                let row = index / self.columns;
+                let column = index % self.columns;
                 let x = MARGIN + to_f64(column) * (self.width + 2.0 * GAP);
                 (x, frame.bottom + X_AXIS_HEIGHT + GAP + to_f64(row) * LINE_HEIGHT + 6.0)
             };

@@ -324,7 +324,8 @@ impl<P: Painter> SeriesRenderer<'_, P> {
 
     /// Returns whether two points are within 0.3 pixels of each other.
     fn are_indistinguishable(&self, point: DataPoint, other: DataPoint) -> bool {
-        let ((x, y), (u, v)) = (self.plot.backend_coord(&point), self.plot.backend_coord(&other));
+        let (x, y) = self.plot.backend_coord(&point);
+        let (u, v) = self.plot.backend_coord(&other);
         (x - u).abs().max((y - v).abs()) < to_backend_units(0.3)
     }
 

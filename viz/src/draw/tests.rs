@@ -42,7 +42,8 @@ impl Painter for RecordingPainter {
             HPos::Center => x - width / 2.0,
             HPos::Right => x - width,
         };
-        let (top, bottom) = (y - size * 0.75, y + size * 0.2);
+        let top = y - size * 0.75;
+        let bottom = y + size * 0.2;
         self.texts.push(Label(left, top, left + width, bottom, text.to_owned()));
     }
 }

@@ -44,7 +44,8 @@ mod tests {
 
     #[test]
     fn every_kind_has_the_same_columns() {
-        let (text, peer) = (StringId(0), NodeId(2));
+        let text = StringId(0);
+        let peer = NodeId(2);
         let reason = DropReason::Partitioned(0);
         let events = [
             TraceEventKind::Request(text),

@@ -99,8 +99,10 @@ mod tests {
 
     #[test]
     fn messages_are_drawn_at_their_receive_or_drop() {
-        let (text, to) = (StringId(0), NodeId(1));
-        let (from, sent) = (NodeId(0), SimTime::ZERO);
+        let text = StringId(0);
+        let to = NodeId(1);
+        let from = NodeId(0);
+        let sent = SimTime::ZERO;
         let reason = DropReason::Lost(u32::MAX);
         let events = [
             (0, TraceEventKind::Send { msg: 1, to, text }),

@@ -68,7 +68,8 @@ fn spans(trace: &Trace) -> BTreeMap<SpanId, OtlpSpan<'_>> {
             let span = spans.get_mut(&id)?;
             // Only the first copy of a duplicated message ends the span.
             if span.end == u64::MAX {
-                (span.end, span.error) = (at, error);
+                span.end = at;
+                span.error = error;
             }
             Some(id)
         };
@@ -170,7 +171,9 @@ mod tests {
     #[test]
     fn response_span_is_a_child_of_the_request_span() {
         let text = StringId(0);
-        let (n0, n1, sent) = (NodeId(0), NodeId(1), SimTime::ZERO);
+        let n0 = NodeId(0);
+        let n1 = NodeId(1);
+        let sent = SimTime::ZERO;
         let event = |id, cause, node, kind| TraceEvent {
             id,
             cause,

@@ -153,7 +153,8 @@ fn datagram(msg: u64, from: NodeId, to: NodeId, text: &[u8]) -> Vec<u8> {
     let words = packet.chunks(2).map(|pair| u32::from(pair[0]) << 8 | u32::from(pair[1]));
     let sum: u32 = words.sum();
     let [.., first, second] = (!((sum >> 16) + (sum & 0xffff))).to_be_bytes();
-    (packet[10], packet[11]) = (first, second);
+    packet[10] = first;
+    packet[11] = second;
     packet.extend([PORT.to_be_bytes(), PORT.to_be_bytes(), udp, [0, 0]].concat());
     packet.extend(text);
     packet
@@ -192,8 +193,10 @@ mod tests {
 
     #[test]
     fn message_is_captured_at_sender_and_receiver() {
-        let (text, msg) = (StringId(0), 7);
-        let (to, from) = (NodeId(256), NodeId(0));
+        let text = StringId(0);
+        let msg = 7;
+        let to = NodeId(256);
+        let from = NodeId(0);
         let event = |id, node, event_kind| TraceEvent {
             id,
             cause: id - 1,

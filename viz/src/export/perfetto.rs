@@ -42,7 +42,8 @@ pub fn render(trace: &Trace, events: &[&TraceEvent]) -> String {
         };
         latest.insert(record.node, (now, count));
         let ts = now.saturating_add(count / NESTING_MAX) as f64 / 1e3;
-        let (tid, kind) = (track(record.node), record.kind.name());
+        let tid = track(record.node);
+        let kind = record.kind.name();
         let fields = record.kind.fields();
         let summary = fields.text.map_or("", |text| trace.string(text));
         let line = text::line(trace, record).to_string();
@@ -101,8 +102,10 @@ mod tests {
 
     #[test]
     fn messages_are_flows_between_slices() {
-        let (text, msg) = (StringId(0), 7);
-        let (to, from) = (NodeId(1), NodeId(0));
+        let text = StringId(0);
+        let msg = 7;
+        let to = NodeId(1);
+        let from = NodeId(0);
         let sent = SimTime::from_nanos(1_500);
         let record = |id, at, node, kind| TraceEvent { id, cause: id - 1, at, node, kind };
         let recv = TraceEventKind::Recv { msg, from, sent, text };

@@ -52,7 +52,9 @@ mod tests {
             kind,
         };
         let text = StringId(0);
-        let (from, to, sent) = (NodeId(0), NodeId(1), SimTime::ZERO);
+        let from = NodeId(0);
+        let to = NodeId(1);
+        let sent = SimTime::ZERO;
         let trace = Trace {
             events: vec![
                 event(1, 0, TraceEventKind::Request(text)),

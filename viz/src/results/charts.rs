@@ -187,8 +187,8 @@ impl<'a> Plot<'a> {
             };
             let theory = case.numbers(&format!("theory_{}", self.y.column));
             points.extend(x.map(|x| {
-                let (values, theory) =
-                    (case.numbers_by_seed(&self.y.column), theory.first().copied());
+                let values = case.numbers_by_seed(&self.y.column);
+                let theory = theory.first().copied();
                 (position, SampledPoint { x, values, theory })
             }));
         }
@@ -274,12 +274,14 @@ impl<'a> Plot<'a> {
             let axes = self.sweeps[0].info.axes.iter().map(|it| it.name.as_str());
             self.sweeps[0].parameter(name).ok_or_else(|| ResultsError::unknown(name, axes))
         };
-        let (x, y) = (parameter(&self.x.label)?, parameter(row_parameter)?);
+        let x = parameter(&self.x.label)?;
+        let y = parameter(row_parameter)?;
         let [_, scale] = self.spec.scales.unwrap_or_default();
         let layout = layout(self.sweeps, &[&x.label, &y.label], SeriesBy::Nothing)?;
         let chart = |(panel, series): &(String, Named<Vec<Case<'_>>>)| {
             let cases = &series[0].1;
-            let (columns, rows) = (distinct_values(cases, &x), distinct_values(cases, &y));
+            let columns = distinct_values(cases, &x);
+            let rows = distinct_values(cases, &y);
             let mut values = vec![vec![None; columns.len()]; rows.len()];
             for case in cases {
                 let index = |all: &[String], of: &Quantity| {

@@ -54,7 +54,8 @@ pub(super) fn add_fit(series: &mut Series, x: &str, unit: &Unit) -> Option<Strin
         points: xs.into_iter().map(|x| (x, power_law.evaluate(x))).collect(),
     });
     let confidence = power_law.interval().map(|(low, high)| {
-        let (low, high) = (format_two_decimals(low), format_two_decimals(high));
+        let low = format_two_decimals(low);
+        let high = format_two_decimals(high);
         format!(", exponent {low} to {high} (95 %)")
     });
     let confidence = confidence.unwrap_or_default();

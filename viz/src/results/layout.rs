@@ -205,11 +205,13 @@ fn named_cases(sweeps: &[Results]) -> Named<Case<'_>> {
     let is_distinct = |name: &dyn Fn(Case<'_>) -> String| {
         let mut owners = BTreeMap::new();
         cases.iter().all(|(index, case)| {
-            let (name, owner) = (name(*case), (index, case.cell(VARIANT)));
+            let name = name(*case);
+            let owner = (index, case.cell(VARIANT));
             !name.is_empty() && *owners.entry(name).or_insert(owner) == owner
         })
     };
-    let (by_protocol, by_scenario) = (is_distinct(&protocol), is_distinct(&scenario));
+    let by_protocol = is_distinct(&protocol);
+    let by_scenario = is_distinct(&scenario);
     let name = |index: usize, case: Case<'_>| match (by_protocol, by_scenario) {
         (true, _) => protocol(case),
         (_, true) => scenario(case),

@@ -74,7 +74,8 @@ impl FinalReads {
             }
         }
         if self.empty_polls == EMPTY_POLLS {
-            (self.remaining, self.empty_polls) = (self.remaining.saturating_sub(LOGS_PER_POLL), 0);
+            self.remaining = self.remaining.saturating_sub(LOGS_PER_POLL);
+            self.empty_polls = 0;
         }
     }
 }

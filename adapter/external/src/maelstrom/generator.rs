@@ -40,7 +40,8 @@ impl Generator {
             _ => return self.sample(template, n, n / (EPOCH_MAX / 2) * self.keys, seed),
         }
         .clamp(1, EPOCH_MAX);
-        let (first_key, mut writes) = (n / epoch * self.keys, std::collections::BTreeMap::new());
+        let first_key = n / epoch * self.keys;
+        let mut writes = std::collections::BTreeMap::new();
         let mut is_allowed =
             |key| *writes.entry(key).and_modify(|it| *it += 1).or_insert(1) <= self.writes_per_key;
         let mut operation = template.clone();
@@ -69,7 +70,8 @@ impl Generator {
             || template.clone(),
             |mut all| all.swap_remove(usize::try_from(below(all.len() as u64)).unwrap_or(0)),
         );
-        let (key, count) = (first_key + below(self.keys), (n % (1 << 48)).cast_signed());
+        let key = first_key + below(self.keys);
+        let count = (n % (1 << 48)).cast_signed();
         let [first, second] = [(); 2].map(|()| below(REGISTER_VALUES).cast_signed());
         match template {
             Operation::Echo(base) => Operation::Echo(base + count),

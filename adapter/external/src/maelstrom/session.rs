@@ -53,7 +53,8 @@ impl Session {
         if is_final {
             operation = self.final_reads.next(self.workload)?;
         }
-        let (id, mut body) = (self.first_id + index as u64, self.encode(&operation, is_final));
+        let id = self.first_id + index as u64;
+        let mut body = self.encode(&operation, is_final);
         body["msg_id"] = id.into();
         let completion = Completion { index, outcome: Outcome::TimedOut, operation, is_final };
         self.pending.insert(id, PendingOperation { body: body.clone(), completion });

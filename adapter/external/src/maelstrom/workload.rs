@@ -138,7 +138,8 @@ pub enum Topology {
 impl Topology {
     /// Returns whether `a` and `b` are neighbors in a graph of `nodes` nodes.
     pub(super) fn connects(self, a: u32, b: u32, nodes: u32) -> bool {
-        let (low, high) = (a.min(b), a.max(b));
+        let low = a.min(b);
+        let high = a.max(b);
         let width = (nodes - 1).isqrt() + 1;
         low != high
             && match self {

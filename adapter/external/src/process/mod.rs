@@ -106,7 +106,8 @@ impl Process {
         // One step that was suspended, for example with Ctrl-Z, must not exhaust the limit.
         self.busy.1 += start.elapsed().min(self.busy_timeout / 2);
         if self.busy.1 > self.busy_timeout && matches!(step.end, StepEnd::Idle(_)) {
-            (step.end, step.unsupported_call) = (StepEnd::TimedOut, None);
+            step.end = StepEnd::TimedOut;
+            step.unsupported_call = None;
         }
         step
     }

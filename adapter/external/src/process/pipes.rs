@@ -47,7 +47,9 @@ pub struct PipedProcess {
 impl PipedProcess {
     pub fn spawn(mut command: Command, options: Options) -> io::Result<PipedProcess> {
         let reaper = spawn_reaper(&mut command)?;
-        let ((stdin, mut input_pipe), stdout, stderr) = (io::pipe()?, io::pipe()?, io::pipe()?);
+        let (stdin, mut input_pipe) = io::pipe()?;
+        let stdout = io::pipe()?;
+        let stderr = io::pipe()?;
         let (input, lines) = channel::<String>();
         let (sender, output) = sync_channel(QUEUED_CHUNKS_MAX);
         let write = move |line: String| input_pipe.write_all(line.as_bytes());
@@ -66,7 +68,8 @@ impl PipedProcess {
 
     /// Sends the clocks and the message as one line, and collects the output up to the line `{"wake": DEADLINE}`.
     pub fn step_in_virtual_time(&mut self, clocks: Clocks, message: Option<&str>) -> Step {
-        let (Clocks { monotonic, wall, .. }, message) = (clocks, message.unwrap_or("null"));
+        let Clocks { monotonic, wall, .. } = clocks;
+        let message = message.unwrap_or("null");
         let line = format!("{{\"time\":{monotonic},\"wall_time\":{wall},\"message\":{message}}}\n");
         // If the program has closed its input, the step ends with its exit or a timeout.
         let _ = self.input.send(line);
@@ -106,8 +109,11 @@ impl PipedProcess {
         timeout: Duration,
         find_end: impl Fn(&mut Vec<u8>) -> Option<StepEnd>,
     ) -> Step {
-        let (mut stdout, mut stderr) = (Vec::new(), Vec::new());
-        let (start, mut timeout, mut status) = (Instant::now(), timeout, None);
+        let mut stdout = Vec::new();
+        let mut stderr = Vec::new();
+        let start = Instant::now();
+        let mut timeout = timeout;
+        let mut status = None;
         let end = loop {
             match self.output.recv_timeout(timeout.saturating_sub(start.elapsed())) {
                 Ok(Chunk::Stdout(bytes)) => stdout.extend(bytes),

@@ -118,7 +118,8 @@ impl Host {
         if fx.env().is_real_time {
             abort("servers run only in a simulation; use `run`");
         }
-        let (me, groups) = (fx.me(), settings.groups());
+        let me = fx.me();
+        let groups = settings.groups();
         let options = MachineOptions {
             hosts: (0..).map(NodeId).map(address_of).zip(settings.host_names()).collect(),
             index: me.index(),
@@ -226,7 +227,8 @@ impl Host {
             return Arc::clone(image);
         }
         let machine = new_machine(options);
-        let (mut process, mut time) = (self.spawn(&machine, script, node, node.0.into()), 0);
+        let mut process = self.spawn(&machine, script, node, node.0.into());
+        let mut time = 0;
         loop {
             // The setup precedes the run, so that a certificate from it is already valid.
             let wall = START_OF_RUN - SETUP_TIME_MAX.as_nanos() + time;
@@ -338,7 +340,8 @@ impl Host {
         if std::mem::replace(&mut self.kills, kills.begun) != kills.begun
             && !matches!(self.program, Program::Finished)
         {
-            (self.program, self.last_fault) = (Program::Stopped, Some("a kill"));
+            self.program = Program::Stopped;
+            self.last_fault = Some("a kill");
         }
         self.program = match self.program {
             Program::Stopped if kills.ended == kills.begun => {

@@ -127,7 +127,8 @@ impl ServersSettings {
 
     /// Returns the name and the nodes of each group of servers, and then those of the clients.
     fn groups(&self) -> Vec<(String, Range<u32>)> {
-        let (mut groups, mut start) = (Vec::new(), 0);
+        let mut groups = Vec::new();
+        let mut start = 0;
         for (name, group) in &self.servers.0 {
             groups.push((name.as_str().to_owned(), start..start + group.count));
             start += group.count;

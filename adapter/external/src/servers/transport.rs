@@ -232,8 +232,9 @@ impl Transport {
     }
 
     fn transmit(&mut self, flow: Flow, event: FlowEvent, mut fx: Fx<'_>) {
-        let (to, source, destination) =
-            (node_at(*flow.peer.ip()), flow.local.port(), flow.peer.port());
+        let to = node_at(*flow.peer.ip());
+        let source = flow.local.port();
+        let destination = flow.peer.port();
         let write =
             |connection, frame| SocketRequest::Write { connection, padding: 0, msg: Some(frame) };
         match (event, self.find(flow)) {

@@ -121,7 +121,8 @@ impl DiskImage {
             let count = if loses_all { 0 } else { pick(env, "surviving operations", count + 1) };
             survivors.insert(inode, count);
         }
-        let (mut kept, mut is_torn) = (Vec::new(), false);
+        let mut kept = Vec::new();
+        let mut is_torn = false;
         for operation in operations() {
             match survivors.remove(&operation.inode()) {
                 None => (),

@@ -28,7 +28,9 @@ impl<T: Serialize + DeserializeOwned> Log<T> {
     #[must_use]
     pub fn open(storage: &Storage, name: &str) -> (Log<T>, Vec<T>) {
         let mut file = storage.open(name);
-        let (mut records, mut body, mut end) = (Vec::new(), Vec::new(), 0);
+        let mut records = Vec::new();
+        let mut body = Vec::new();
+        let mut end = 0;
         loop {
             match FRAMES.read(&mut file, &mut body).expect("the file should exist") {
                 FrameRead::Complete(length) => end += length,

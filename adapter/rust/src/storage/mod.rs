@@ -66,7 +66,8 @@ impl Storage {
     pub fn open(&self, name: &str) -> File {
         let mut cache = self.lock();
         let inode = cache.files.names.get(name).copied().unwrap_or_else(|| {
-            let (name, inode) = (name.to_owned(), cache.operations);
+            let name = name.to_owned();
+            let inode = cache.operations;
             cache.apply(Operation::Create { name, inode });
             inode
         });
@@ -93,7 +94,8 @@ impl Storage {
     pub fn rename(&self, from: &str, to: &str) -> io::Result<()> {
         let mut cache = self.lock();
         cache.ensure_exists(from)?;
-        let (from, to) = (from.to_owned(), to.to_owned());
+        let from = from.to_owned();
+        let to = to.to_owned();
         cache.apply(Operation::Rename { from, to });
         Ok(())
     }
@@ -162,7 +164,9 @@ impl File {
     /// # Errors
     /// Fails if the file has been removed or would be too large.
     pub fn set_len(&self, length: u64) -> io::Result<()> {
-        let (mut cache, inode, length) = (self.storage.lock(), self.inode, checked_offset(length)?);
+        let mut cache = self.storage.lock();
+        let inode = self.inode;
+        let length = checked_offset(length)?;
         cache.contents(inode)?;
         cache.apply(Operation::SetLength { inode, length });
         Ok(())
@@ -201,11 +205,13 @@ impl Read for File {
 
 impl Write for File {
     fn write(&mut self, data: &[u8]) -> io::Result<usize> {
-        let (mut cache, inode) = (self.storage.lock(), self.inode);
+        let mut cache = self.storage.lock();
+        let inode = self.inode;
         cache.contents(inode)?;
         if !data.is_empty() {
             let end = checked_offset(self.position.saturating_add(data.len() as u64))?;
-            let (offset, data) = (end - data.len(), data.to_vec());
+            let offset = end - data.len();
+            let data = data.to_vec();
             cache.apply(Operation::Write { inode, offset, data });
             self.position = end as u64;
         }

@@ -36,7 +36,8 @@ fn outcomes(name: &str, work: impl FnOnce(&Storage)) -> Vec<String> {
 #[test]
 fn random_operations_match_a_real_file() {
     for seed in 0..100 {
-        let (mut env, mut real) = (env(seed), tempfile::tempfile().unwrap());
+        let mut env = env(seed);
+        let mut real = tempfile::tempfile().unwrap();
         let mut disk = DiskImage::default();
         incarnation(&mut disk, seed, |storage| {
             let mut file = storage.open("a");
@@ -54,7 +55,8 @@ fn random_operations_match_a_real_file() {
                         file.write_all(&data).and(real.write_all(&data)).unwrap();
                     }
                     _ => {
-                        let (mut ours, mut theirs) = (vec![0; n as usize], vec![0; n as usize]);
+                        let mut ours = vec![0; n as usize];
+                        let mut theirs = vec![0; n as usize];
                         assert_eq!(file.read(&mut ours).unwrap(), real.read(&mut theirs).unwrap());
                         assert_eq!(ours, theirs);
                     }
@@ -94,7 +96,8 @@ fn sync_does_not_cover_other_files() {
 fn rename_replaces_a_file_atomically_only_after_a_sync() {
     let replace = |syncs_file: bool, syncs_directory: bool| {
         outcomes("a", |storage| {
-            let (mut old, mut new) = (storage.open("a"), storage.open("a.new"));
+            let mut old = storage.open("a");
+            let mut new = storage.open("a.new");
             old.write_all(b"1").unwrap();
             old.sync();
             new.write_all(b"2").unwrap();
@@ -126,13 +129,16 @@ fn background_sync_covers_only_earlier_writes() {
 fn log_keeps_a_prefix_that_includes_all_synced_records() {
     let mut losses = 0;
     for seed in 0..100 {
-        let (mut disk, mut written, mut synced) = (DiskImage::default(), Vec::new(), 0);
+        let mut disk = DiskImage::default();
+        let mut written = Vec::new();
+        let mut synced = 0;
         for round in 0..5_u64 {
             incarnation(&mut disk, seed * 5 + round, |storage| {
                 let (mut log, records) = Log::<(u64, u64)>::open(storage, "log");
                 assert!(written.starts_with(&records) && records.len() >= synced);
                 losses += written.len() - records.len();
-                (synced, written) = (records.len(), records);
+                synced = records.len();
+                written = records;
                 for number in 0..3 {
                     log.append(&(round, number));
                     written.push((round, number));

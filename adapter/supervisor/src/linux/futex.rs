@@ -10,7 +10,8 @@ use super::time::{TIMESPEC, read_time};
 impl Supervisor {
     pub(super) fn futex(&mut self, thread: &Thread) -> Outcome {
         let [address, operation, value, timeout, ..] = thread.call().1;
-        let (operation, value) = (operation as c_int, value as u32);
+        let operation = operation as c_int;
+        let value = value as u32;
         let time = || read_time(thread.id, timeout, TIMESPEC);
         let timeout = match operation & FUTEX_CMD_MASK {
             FUTEX_WAIT => time(),
@@ -58,7 +59,8 @@ impl Supervisor {
         let mut count = 0;
         for waiter in waiters.take(limit) {
             waiter.set_result(0);
-            (waiter.state, waiter.wait) = (State::Ready, Wait::default());
+            waiter.state = State::Ready;
+            waiter.wait = Wait::default();
             count += 1;
         }
         count

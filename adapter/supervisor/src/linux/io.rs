@@ -165,8 +165,8 @@ pub fn transfer(
     status: &Stat,
     timeout: Option<u64>,
 ) -> Option<Outcome> {
-    let ((number, [first, second, third, fourth, ..]), transfer) =
-        (thread.call(), Transfer::of(thread));
+    let (number, [first, second, third, fourth, ..]) = thread.call();
+    let transfer = Transfer::of(thread);
     let event = if is_read(number) { POLLIN } else { is_write(number).then_some(POLLOUT)? };
     if !transfer.can_block(&file) {
         return (event == POLLIN).then_some(Outcome::Idle(None));
@@ -250,7 +250,8 @@ fn receive_all(
 
 /// Handles the calls that wait for several files.
 pub fn poll_call(thread: &mut Thread) -> Option<Outcome> {
-    let (id, (number, [first, second, third, fourth, fifth, sixth])) = (thread.id, thread.call());
+    let id = thread.id;
+    let (number, [first, second, third, fourth, fifth, sixth]) = thread.call();
     let milliseconds = |count: u64| u64::try_from(count as c_int).ok().map(|it| it * MILLISECOND);
     let mut updated = |address, unit| {
         thread.wait.remainder = Some((address, unit));
@@ -312,7 +313,8 @@ fn poll_interests(thread: &Thread, address: u64, count: u64) -> Interests {
 
 fn select_interests(thread: &Thread, count: u64, sets: [u64; 3]) -> Interests {
     let count = (count as u32 as usize).min(ENTRIES_MAX as usize);
-    let (mut events, mut cleared_sets) = (Vec::new(), Vec::new());
+    let mut events = Vec::new();
+    let mut cleared_sets = Vec::new();
     for (address, event) in sets.into_iter().zip([POLLIN, POLLOUT, POLLPRI]) {
         let bits = thread.id.read(address, count.div_ceil(8));
         let members = (0..count).filter(|index| bits[index / 8] >> (index % 8) & 1 == 1);

@@ -142,7 +142,9 @@ impl Supervisor {
         machine: Option<Machine>,
     ) -> Result<Supervisor> {
         let pinned = pin_thread();
-        let (input, output, errors) = (pipe()?, pipe()?, pipe()?);
+        let input = pipe()?;
+        let output = pipe()?;
+        let errors = pipe()?;
         let outputs = [Output::new(output.0)?, Output::new(errors.0)?];
         command.stdin(input.0).stdout(output.1).stderr(errors.1);
         sys::trace_on_exec(command.process_group(0));
@@ -264,8 +266,8 @@ impl Supervisor {
         let Some(mut thread) = self.threads.remove(index) else {
             return false;
         };
-        let (state, wait) =
-            (std::mem::replace(&mut thread.state, State::Ready), std::mem::take(&mut thread.wait));
+        let state = std::mem::replace(&mut thread.state, State::Ready);
+        let wait = std::mem::take(&mut thread.wait);
         let retries = wakeup == Wakeup::Event && matches!(state, State::Retrying(..))
             || matches!(state, State::Preempted);
         let is_spinning = matches!(state, State::Spinning);
@@ -379,7 +381,8 @@ impl Supervisor {
         let Some(deadline) = self.schedule.as_mut().and_then(|it| it.preempt(self.now)) else {
             return false;
         };
-        (thread.state, thread.wait.deadline) = (State::Preempted, Some(deadline));
+        thread.state = State::Preempted;
+        thread.wait.deadline = Some(deadline);
         true
     }
 

@@ -28,8 +28,8 @@ impl Schedule {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         rng.set_stream(1);
         let mut choose = |options: &[u64]| options[rng.next_u32() as usize % options.len()];
-        let (preemption_interval, delay_interval) =
-            (choose(&PREEMPTION_INTERVALS), choose(&DELAY_INTERVALS));
+        let preemption_interval = choose(&PREEMPTION_INTERVALS);
+        let delay_interval = choose(&DELAY_INTERVALS);
         Schedule { rng, preemption_interval, delay_interval, next_delay: 0 }
     }
 

@@ -115,7 +115,8 @@ pub fn interrupt(thread: &mut Thread) -> bool {
     let [private, shared, blocked, ignored, caught] = sets;
     let harmless =
         [SIGCHLD, SIGCONT, SIGURG, SIGWINCH, SIGSTOP].map(bit).iter().sum::<u64>() & !caught;
-    let (pending, blocked) = (private | shared, thread.wait.mask.unwrap_or(blocked));
+    let pending = private | shared;
+    let blocked = thread.wait.mask.unwrap_or(blocked);
     if pending & (accepted | !(ignored | harmless | blocked)) == 0 {
         // The thread may poll a `signalfd` in a later call.
         thread.is_signaled = pending & blocked & thread.process.signalfd_mask.get() != 0;

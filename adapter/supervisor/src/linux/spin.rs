@@ -17,9 +17,11 @@ const ITERATIONS: usize = 4;
 
 /// Single-steps a thread to the canonical point of its cycle. Without a cycle, returns the signal to deliver, or 0.
 pub fn find_cycle(thread: &Thread) -> Result<(), c_int> {
-    let (mut states, mut period) = (Vec::new(), None);
+    let mut states = Vec::new();
+    let mut period = None;
     loop {
-        let (index, state) = (states.len(), read_state(thread).ok_or(0)?);
+        let index = states.len();
+        let state = read_state(thread).ok_or(0)?;
         match period {
             None if states.first() == Some(&state) => period = Some(index),
             None if index == PERIOD_MAX => return Err(0),

@@ -76,8 +76,8 @@ impl Supervisor {
                     thread.execute();
                 }
                 thread.idle_calls = SPIN_THRESHOLD - SPIN_BURST;
-                (thread.state, thread.wait.deadline) =
-                    (State::Throttled, Some(self.now + SPIN_PAUSE));
+                thread.state = State::Throttled;
+                thread.wait.deadline = Some(self.now + SPIN_PAUSE);
                 return false;
             }
         }
@@ -98,7 +98,8 @@ impl Supervisor {
 
     /// Handles the calls with which threads and processes coordinate.
     fn process_call(&mut self, thread: &mut Thread) -> Option<Outcome> {
-        let (id, (number, [first, second, third, fourth, ..])) = (thread.id, thread.call());
+        let id = thread.id;
+        let (number, [first, second, third, fourth, ..]) = thread.call();
         Some(match number {
             SYS_futex => self.futex(thread),
             SYS_sched_yield => Outcome::Idle(Some(0)),
@@ -113,7 +114,8 @@ impl Supervisor {
             }
             SYS_pause => Outcome::Block(State::Sleeping, None),
             SYS_rt_sigsuspend => {
-                (thread.is_signaled, thread.wait.mask) = (true, Some(id.read_word(first)));
+                thread.is_signaled = true;
+                thread.wait.mask = Some(id.read_word(first));
                 Outcome::Block(State::Suspended(0), None)
             }
             SYS_rt_sigtimedwait => {
@@ -143,7 +145,8 @@ impl Supervisor {
 
     /// Handles the calls that would expose the host. The program sees an idle machine with one CPU.
     fn host_call(&mut self, thread: &Thread) -> Option<Outcome> {
-        let (id, (number, [first, second, third, ..])) = (thread.id, thread.call());
+        let id = thread.id;
+        let (number, [first, second, third, ..]) = thread.call();
         let respond = |address, words: &[u64], result: u64| {
             id.write_words(address, words);
             Outcome::Return(result.cast_signed())

@@ -158,8 +158,8 @@ impl Thread {
 
     /// Makes the thread repeat its current call, after others have been executed in its place.
     pub fn restart_call(&self) {
-        let (rip, rax) =
-            (self.registers.rip.wrapping_sub(SYSCALL.len() as u64), self.registers.orig_rax);
+        let rip = self.registers.rip.wrapping_sub(SYSCALL.len() as u64);
+        let rax = self.registers.orig_rax;
         self.id.set_registers(&user_regs_struct { rip, rax, ..*self.registers });
     }
 

@@ -32,7 +32,8 @@ pub struct Timer {
 
 impl Supervisor {
     pub(super) fn time_call(&mut self, thread: &mut Thread) -> Option<Outcome> {
-        let (id, (number, [first, second, third, fourth, ..])) = (thread.id, thread.call());
+        let id = thread.id;
+        let (number, [first, second, third, fourth, ..]) = thread.call();
         let mut clock_result = |result: u64| {
             thread.idle_calls += READS_PER_CALL - 1;
             Outcome::Idle(Some(result.cast_signed()))
@@ -151,7 +152,8 @@ impl Supervisor {
         };
         let start =
             if flags & TFD_TIMER_ABSTIME == 0 { 0 } else { self.clock(self.timers[index].clock) };
-        let (timer, unit) = (&mut self.timers[index], descriptor.map_or(TIMEVAL, |_| TIMESPEC));
+        let timer = &mut self.timers[index];
+        let unit = descriptor.map_or(TIMEVAL, |_| TIMESPEC);
         let previous =
             [(0, timer.interval), (16, timer.deadline.map_or(0, |it| it.saturating_sub(self.now)))];
         if let Some(interval) = read_time(thread.id, new, unit) {
@@ -208,7 +210,8 @@ impl Supervisor {
             _ => return false,
         }
         let count = self.read_clock(CLOCK_MONOTONIC);
-        (registers.rax, registers.rdx) = (count & u64::from(u32::MAX), count >> 32);
+        registers.rax = count & u64::from(u32::MAX);
+        registers.rdx = count >> 32;
         thread.set_registers(&registers);
         true
     }

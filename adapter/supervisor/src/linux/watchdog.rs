@@ -86,7 +86,8 @@ impl Watchdog {
     pub fn new(group: Tid, timeout: Duration) -> io::Result<Watchdog> {
         let (sender, receiver) = channel();
         let progress = Arc::<Mutex<Progress>>::default();
-        let (shared, supervisor) = (Arc::clone(&progress), fs::canonicalize("/proc/thread-self")?);
+        let shared = Arc::clone(&progress);
+        let supervisor = fs::canonicalize("/proc/thread-self")?;
         thread::Builder::new().spawn(move || {
             while receiver.recv_timeout(PERIOD) == Err(RecvTimeoutError::Timeout) {
                 let mut progress = lock(&shared);
@@ -124,7 +125,8 @@ impl Watchdog {
     /// Records that a thread of a process is about to run.
     pub fn resume(&self, thread: Tid, process: Tid) {
         let mut progress = lock(&self.progress);
-        (progress.running, progress.latest) = (Some((thread, 0)), Some(thread));
+        progress.running = Some((thread, 0));
+        progress.latest = Some(thread);
         progress.processes.insert(process.0);
     }
 

@@ -274,7 +274,8 @@ impl Attacker {
 
     /// Returns the target node and the datagram.
     fn next_hostile_datagram(&mut self, with_valid_tags: bool) -> (usize, Vec<u8>) {
-        let (number, rng) = (self.hostile_count, &mut self.rng);
+        let number = self.hostile_count;
+        let rng = &mut self.rng;
         let victim = rng.random_range(0..2);
         let (sender, mut legitimate) = match self.captured.len() {
             0 => (0, random_bytes(rng, 64)),
@@ -395,7 +396,9 @@ fn forge(message: &mut Message, rng: &mut ChaCha8Rng) {
         5 => message.body.clear(),
         // An old message with invalid metadata that makes it look new.
         6 => {
-            (message.number, message.event, message.depth) = (u64::MAX, u64::MAX, u32::MAX);
+            message.number = u64::MAX;
+            message.event = u64::MAX;
+            message.depth = u32::MAX;
             message.sent = SimTime::from_nanos(u64::MAX);
             message.incarnation = u32::MAX;
         }

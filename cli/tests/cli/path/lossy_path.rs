@@ -39,7 +39,9 @@ fn run(loss: f64, duplication: f64, arguments: &[String], expected_code: i32) ->
 /// Asserts that loss and duplication match the scenario, and that every transmitted copy is accounted for.
 fn assert_path_statistics(run: &Value, loss: f64, duplication: f64, context: &str) {
     let metric = |name: &str| number_at(run, &format!("/metrics/{name}"));
-    let (messages, lost, duplicated) = (metric("messages"), metric("lost"), metric("duplicated"));
+    let messages = metric("messages");
+    let lost = metric("lost");
+    let duplicated = metric("duplicated");
     // Each message is an independent trial, so the counts are binomial.
     for (count, probability) in [(lost, loss), (duplicated, duplication * (1.0 - loss))] {
         let mean = messages as f64 * probability;

@@ -28,9 +28,10 @@ fn sweep_dir(out: &Path) -> PathBuf {
 
 /// Asserts that the merged shards are byte-identical to a single-process sweep.
 fn assert_merge_matches_single_process(shards_dir: &Path) {
-    let (single_process, merged) = (temp_dir(), temp_dir());
-    let (runs_dir, shard_source) =
-        (single_process.path().display().to_string(), sweep_dir(shards_dir).display().to_string());
+    let single_process = temp_dir();
+    let merged = temp_dir();
+    let runs_dir = single_process.path().display().to_string();
+    let shard_source = sweep_dir(shards_dir).display().to_string();
     assert_success(stormglass().args([
         "sweep",
         &scenario_path(),
@@ -41,7 +42,8 @@ fn assert_merge_matches_single_process(shards_dir: &Path) {
     ]));
     let runs_dir = merged.path().display().to_string();
     assert_success(stormglass().args(["merge", &shard_source, "--runs-dir", &runs_dir]));
-    let (single_process, merged) = (sweep_dir(single_process.path()), sweep_dir(merged.path()));
+    let single_process = sweep_dir(single_process.path());
+    let merged = sweep_dir(merged.path());
     for name in FILES {
         let bytes =
             |directory: &Path| fs::read(directory.join(name)).expect("the file should be readable");
@@ -100,7 +102,8 @@ with LocalCluster() as cluster:
 #[ignore = "needs HyperQueue"]
 fn hyperqueue_runs_the_shards() {
     let python = python();
-    let (working_dir, shards_dir) = (temp_dir(), temp_dir());
+    let working_dir = temp_dir();
+    let shards_dir = temp_dir();
     let mut command = Command::new(python);
     command
         .args(["-c", HYPERQUEUE, PROGRAM, &scenario_path()])

@@ -232,7 +232,8 @@ fn collected_times_and_counts_match_a_packet_capture() {
         fs::write(root.join(name), text).expect("writing the file should succeed");
     }
     let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/cli/tools/three_hosts.sh");
-    let (env, chdir) = ("env".as_ref(), "-C".as_ref());
+    let env = "env".as_ref();
+    let chdir = "-C".as_ref();
     let output = run_in_namespaces(&[env, chdir, root.as_ref(), script.as_ref(), PROGRAM.as_ref()]);
     let read = |name: &str| {
         String::from_utf8_lossy(&fs::read(root.join(name)).unwrap_or_default()).into_owned()
@@ -269,8 +270,8 @@ fn collected_times_and_counts_match_a_packet_capture() {
     let captured = captured.fold(0.0, f64::max);
     let seconds =
         |pointer: &str| std::time::Duration::from_nanos(number_at(&run, pointer)).as_secs_f64();
-    let (reported, uncertainty) =
-        (seconds("/metrics/delivery_latency_ns/max"), seconds("/clock_uncertainty_ns"));
+    let reported = seconds("/metrics/delivery_latency_ns/max");
+    let uncertainty = seconds("/clock_uncertainty_ns");
     // The capture does not include the time that the two hosts take to schedule the nodes.
     let scheduling = 0.05;
     assert!(

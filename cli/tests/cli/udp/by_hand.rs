@@ -196,7 +196,8 @@ fn datagrams_of_an_earlier_run_are_rejected() {
         write_scenario(&workspace, text, fields);
         let options = |id| format!("--peers peers-{id}.ron --key keys/node-{id}.key -o {text}");
         let nodes = [0, 1].map(|id| start(&workspace, id, &options(id)));
-        let (mut captured, mut buffer) = (Vec::new(), [0; 2_048]);
+        let mut captured = Vec::new();
+        let mut buffer = [0; 2_048];
         assert!(wait_until(COMMAND_TIMEOUT, || {
             while let Ok(length) = relay.recv(&mut buffer) {
                 captured.push(buffer[..length].to_vec());

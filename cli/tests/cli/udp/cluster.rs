@@ -25,7 +25,8 @@ impl Cluster {
 
     /// Starts or restarts a node.
     pub fn start(&self, node: u32, fresh: bool) -> RunningCommand {
-        let (id, state) = (node.to_string(), format!("state-{node}.redb"));
+        let id = node.to_string();
+        let state = format!("state-{node}.redb");
         let mut arguments = vec!["udp", "node", "cluster.ron", "--peers", "peers.ron"];
         arguments.extend(["--id", &id, "--state", &state, "-o", "out", "--quiet"]);
         let is_client = self.clients.contains(&node);

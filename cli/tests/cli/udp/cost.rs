@@ -34,7 +34,8 @@ fn without_faults(protocol: &str) -> Vec<&'static str> {
 fn has_fixed_message_count(scenario: &UntimedScenario) -> bool {
     let simulate = |latency: &str, seed: u64| {
         let mut sets = without_faults(scenario.protocol);
-        let (latency, seed) = (format!("network.latency={latency}"), format!("seed={seed}"));
+        let latency = format!("network.latency={latency}");
+        let seed = format!("seed={seed}");
         sets.extend([&*latency, &seed, "trace=Off"]);
         let (scenario, _) = read_scenario(&scenario.file, None, &sets);
         run(&scenario, RunOptions::default())
@@ -124,7 +125,8 @@ const AGREEMENT_COSTS: [CostCase; 13] = [
     ("RicartAgrawala", "Assumed(Reliable)", r#"(at: "1ms", node: 1, do: Enter)"#, |n| 2 * (n - 1)),
     ("Maekawa", "Assumed(Fifo)", r#"(at: "1ms", node: 1, do: Enter)"#, |n| {
         let width = (1..n).find(|width| width * width >= n).unwrap_or(n);
-        let (in_row, in_column) = (width - 1, (n - 2) / width);
+        let in_row = width - 1;
+        let in_column = (n - 2) / width;
         3 * (in_row + in_column)
     }),
 ];

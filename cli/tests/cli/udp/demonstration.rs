@@ -169,7 +169,8 @@ fn two_terminal_demo_passes() {
 #[test]
 fn key_readable_by_others_is_rejected() {
     let directory = library_workspace();
-    let (path, lines) = (directory.path(), demo_commands());
+    let path = directory.path();
+    let lines = demo_commands();
     assert!(run_line(path, &lines[0]).status.success());
     let key = path.join("keys/node-0.key");
     fs::set_permissions(&key, fs::Permissions::from_mode(0o644))

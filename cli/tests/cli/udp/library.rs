@@ -102,7 +102,8 @@ impl UntimedScenario {
         }
         let mut entries = builtin_registry().entries().iter();
         let entry = entries.find(|entry| entry.info.name == scenario.protocol_name)?;
-        let (mut assertions, mut invariants) = (Vec::new(), Vec::new());
+        let mut assertions = Vec::new();
+        let mut invariants = Vec::new();
         let mut is_conclusive = false;
         for assertion in scenario.expect.iter().filter(|it| it.is_enabled()) {
             let Some((property, text)) = without_deadline(assertion) else {
@@ -159,7 +160,8 @@ impl UntimedScenario {
         if !options.contains(&"--processes") {
             assertions.extend_from_slice(&self.invariants);
         }
-        let (file, expect) = (self.file.display().to_string(), format!("expect={assertions:?}"));
+        let file = self.file.display().to_string();
+        let expect = format!("expect={assertions:?}");
         let mut arguments = vec![&*file, "--set", &expect];
         if let Some(variant) = &self.variant {
             arguments.extend(["--variant", variant]);
@@ -217,7 +219,8 @@ fn assumes_synchrony(scenario: &Scenario, property: &str) -> bool {
 
 /// Returns the scenario files in sorted order.
 fn files() -> Vec<PathBuf> {
-    let (mut files, mut directories) = (Vec::new(), vec![library_dir()]);
+    let mut files = Vec::new();
+    let mut directories = vec![library_dir()];
     while let Some(directory) = directories.pop() {
         for entry in fs::read_dir(directory).expect("the directory should be readable") {
             let path = entry.expect("the entry should be readable").path();

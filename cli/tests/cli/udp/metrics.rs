@@ -78,7 +78,9 @@ fn per_process_metrics_sum_to_run_totals() {
     let workspace = TestWorkspace::new();
     let scenario = UntimedScenario::named("multicast/eager.ron");
     let run = scenario.assert_passes(&workspace, &["-p", "n=4", "--processes"]);
-    let (mut messages, mut sent, mut received) = (0, 0, 0);
+    let mut messages = 0;
+    let mut sent = 0;
+    let mut received = 0;
     for node in 0..4 {
         let lines = read_metrics(&workspace.latest_path(&format!("n{node}.metrics.jsonl")));
         assert_consistent(&lines);

@@ -56,7 +56,8 @@ fn assert_runs_replay(seeds: u64, multi_process: u64, outputs_min: u64) {
     }
     let results = parallel_map(&runs, |(file, seed, multi_process)| {
         let workspace = TestWorkspace::new();
-        let (file, seed) = (format!("scenarios/library/{file}"), seed.to_string());
+        let file = format!("scenarios/library/{file}");
+        let seed = seed.to_string();
         let mut arguments = vec!["udp", "run", "--seed", &seed];
         arguments.extend(file.split(' '));
         if *multi_process {

@@ -134,7 +134,8 @@ impl RunningCommand {
                 thread.map(|thread| thread.join().expect("the reader thread should not panic"));
             text.unwrap_or_default()
         };
-        let (stdout, stderr) = (join_reader(self.stdout.take()), join_reader(self.stderr.take()));
+        let stdout = join_reader(self.stdout.take());
+        let stderr = join_reader(self.stderr.take());
         CommandOutput { code, stdout, stderr }
     }
 }

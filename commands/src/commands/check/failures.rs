@@ -63,9 +63,9 @@ impl ScenarioCheck<'_> {
             let Some(group) = groups.min_by_key(|it| it.failure.needs.len()) else { return };
             examined.push(group.failure.clone());
             // In some runs, a fault is only the easiest way to reach a known bug. The other runs then reveal that.
-            let (mut results, is_known) = (Vec::new(), |it: &MinimizedScenario| {
-                known.contains(&it.failure) && it.failure != group.failure
-            });
+            let mut results = Vec::new();
+            let is_known =
+                |it: &MinimizedScenario| known.contains(&it.failure) && it.failure != group.failure;
             for run in
                 group.shrink_candidates().take(if may_be_known(&group) { usize::MAX } else { 1 })
             {
@@ -127,7 +127,8 @@ impl ScenarioCheck<'_> {
     }
 
     fn print_minimized(&self, findings: &mut Findings<'_>, run: u64, shrunk: &MinimizedScenario) {
-        let (out, failure) = (self.out, &shrunk.failure);
+        let out = self.out;
+        let failure = &shrunk.failure;
         let name = out.style(Style::Bold, &self.planned_run.scenario.name);
         let label = if shrunk.is_minimal { "minimized" } else { "partly minimized" };
         out.print(format_args!(
@@ -163,14 +164,15 @@ impl ScenarioCheck<'_> {
         findings: &Findings<'_>,
         result: &mut ScenarioResult,
     ) -> Exit {
-        let (out, runs) = (self.out, result.search.runs);
+        let out = self.out;
+        let runs = result.search.runs;
         let mut groups = result.search.failure_groups();
         groups.sort_by_key(|it| findings.example(it).map_or(u64::MAX, |it| it.messages));
         for group in &groups {
             let example = findings.example(group);
             for (index, (failure, occurrences)) in group.failures().enumerate() {
-                let (property, summary) =
-                    (&failure.property, frequency(occurrences, runs) + &failure.describe_needs());
+                let property = &failure.property;
+                let summary = frequency(occurrences, runs) + &failure.describe_needs();
                 let file =
                     example.filter(|it| it.failure == *failure).and_then(|it| it.file.as_ref());
                 let file = file.map(|it| format!("   {it}")).unwrap_or_default();
@@ -204,7 +206,8 @@ impl ScenarioCheck<'_> {
         occurrences: &Occurrences,
         minimized: Option<Minimized>,
     ) -> FoundFailure {
-        let (name, first_run) = (&failure.property, occurrences.first_run);
+        let name = &failure.property;
+        let first_run = occurrences.first_run;
         let mut assertions = self.planned_run.scenario.expect.iter().filter(|it| it.is_enabled());
         let assertion = assertions.find(|assertion| match &assertion.kind {
             AssertionKind::Always { property } | AssertionKind::Eventually { property, .. } => {

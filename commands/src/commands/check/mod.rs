@@ -172,7 +172,8 @@ struct ScenarioCheck<'c> {
 impl ScenarioCheck<'_> {
     /// Runs the search, prints its report and records its results in `result`.
     fn check(&self, result: &mut ScenarioResult) -> Result<Exit, Error> {
-        let (out, scenario) = (self.out, &self.planned_run.scenario);
+        let out = self.out;
+        let scenario = &self.planned_run.scenario;
         require_reproducible(scenario)?;
         let chaos = self.chaos.as_ref();
         let mut chaos = chaos.map(|chaos| Chaos::new(scenario, chaos));
@@ -181,7 +182,8 @@ impl ScenarioCheck<'_> {
         }
         if self.args.vary_settings {
             chaos = chaos.map(Chaos::vary_settings);
-            let (name, settings) = (&scenario.name, search::varied_settings(scenario).join(", "));
+            let name = &scenario.name;
+            let settings = search::varied_settings(scenario).join(", ");
             out.note(match settings.as_str() {
                 "" => format!("{name}: no settings to vary; a protocol declares them with `vary`, and those that the scenario sets stay fixed"),
                 _ => format!("{name}: varying {settings}"),
@@ -307,7 +309,8 @@ impl ScenarioCheck<'_> {
             last: self.seed_of(seeds.last),
             shard: self.shard,
         };
-        let (mut stats, mut profiler) = (SearchReport::new(search), Profiler::default());
+        let mut stats = SearchReport::new(search);
+        let mut profiler = Profiler::default();
         self.run_seeds(search, seeds, &mut stats, &mut profiler);
         let rest = if stats.failed_runs > 0 && !self.args.first {
             seeds.skip(stats.runs + stats.skipped_runs)
@@ -335,7 +338,8 @@ impl ScenarioCheck<'_> {
         stats: &mut SearchReport,
         profiler: &mut Profiler,
     ) {
-        let (out, name) = (self.out, &self.planned_run.scenario.name);
+        let out = self.out;
+        let name = &self.planned_run.scenario.name;
         let mut progress = match self.args.long {
             Some(_) => Progress::unbounded(out.is_quiet()),
             None => {
@@ -343,7 +347,8 @@ impl ScenarioCheck<'_> {
             }
         };
         progress.set_message(name);
-        let (had_failure, has_result) = (stats.failed_runs > 0, AtomicBool::new(stats.runs > 0));
+        let had_failure = stats.failed_runs > 0;
+        let has_result = AtomicBool::new(stats.runs > 0);
         let should_continue = || {
             let is_over = |it: Budget| {
                 it.cancels_runs(has_result.load(Ordering::Relaxed))

@@ -22,8 +22,9 @@ pub(super) struct Profiler {
 impl Profiler {
     /// Samples the runs that `work` executes with the profile.
     pub(super) fn observe<T>(&mut self, work: impl FnOnce(Arc<CheckerProfile>) -> T) -> T {
-        let (start, profile, (running, finished)) =
-            (Instant::now(), &self.profile, channel::<()>());
+        let start = Instant::now();
+        let profile = &self.profile;
+        let (running, finished) = channel::<()>();
         let result = thread::scope(|scope| {
             let _running = running;
             scope.spawn(move || {

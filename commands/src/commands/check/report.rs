@@ -24,7 +24,8 @@ impl ScenarioCheck<'_> {
             Some(_) => " with random faults",
             None => "",
         };
-        let (runs, inconclusive) = (stats.runs, stats.inconclusive_runs);
+        let runs = stats.runs;
+        let inconclusive = stats.inconclusive_runs;
         let percent = match 100 * inconclusive / runs.max(1) {
             0 if inconclusive > 0 => "<1".to_owned(),
             percent => percent.to_string(),
@@ -77,7 +78,8 @@ impl ScenarioCheck<'_> {
             .iter()
             .filter(|assertion| assertion.is_enabled() && !search.checks(assertion));
         if let Some(first) = skipped.next() {
-            let (name, text) = (&scenario.name, &first.text);
+            let name = &scenario.name;
+            let text = &first.text;
             let others = match skipped.count() {
                 0 => String::new(),
                 n => format!(" and {n} more"),
@@ -212,7 +214,8 @@ impl ScenarioCheck<'_> {
 
 /// Returns a phrase such as `in 3 of 100 runs (the first is run 5)`.
 pub(super) fn frequency(occurrences: &Occurrences, total: u64) -> String {
-    let (count, run) = (occurrences.runs, occurrences.first_run);
+    let count = occurrences.runs;
+    let run = occurrences.first_run;
     let first = if count == 1 { "" } else { "the first is " };
     let total = pluralize(total, "run");
     format!("in {count} of {total} ({first}run {run})")

@@ -24,7 +24,8 @@ impl ScenarioCheck<'_> {
         progress.set_message(&self.planned_run.scenario.name);
         let mut run_counts = vec![first_failure.map_or(u64::MAX, |seed| seed - first_seed + 1)];
         for round in 1..searches {
-            let (mut runs, mut runs_to_failure) = (0, u64::MAX);
+            let mut runs = 0;
+            let mut runs_to_failure = u64::MAX;
             let start_seed =
                 self.seed_of(first_seed.saturating_add(round.saturating_mul(max_runs)));
             let seeds = SearchSeeds::unsharded(start_seed, start_seed.saturating_add(max_runs - 1));

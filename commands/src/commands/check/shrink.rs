@@ -27,7 +27,8 @@ pub(super) fn shrink(
     args: &CheckArgs,
 ) -> Result<Exit, Error> {
     if name.ends_with(".ron") {
-        let (program, file) = (program_name(), shell_quote(name));
+        let program = program_name();
+        let file = shell_quote(name);
         return Err(Error::usage(format!(
             "{file} is a scenario, not a run; use `{program} run {file}` and then `{program} check --shrink`"
         )));

@@ -229,7 +229,8 @@ fn explain_properties_by_label(registry: &Registry, name: &str) -> Option<String
             property.info.name == name || property.labels.iter().any(matches_label)
         })
         .map(|property| {
-            let (info, word) = (&property.info, property.operator());
+            let info = &property.info;
+            let word = property.operator();
             let (kind, within) = match info.kind {
                 PropertyKind::Safety => ("safety", ""),
                 PropertyKind::Liveness => ("liveness", " within 1s"),
@@ -281,7 +282,8 @@ fn explain_metric(registry: &Registry, name: &str) -> Option<String> {
 }
 
 fn describe_metric(info: &MetricInfo) -> String {
-    let (name, query) = (info.name, info.description);
+    let name = info.name;
+    let query = info.description;
     let bound = match info.unit {
         MetricUnit::Number | MetricUnit::PerSecond => "100",
         MetricUnit::Fraction => "0.5",
@@ -341,7 +343,8 @@ mod tests {
     #[test]
     fn every_name_has_an_explanation() {
         let registry = builtin::builtin_registry();
-        let (reference, entries) = (Reference::new(registry), registry.entries());
+        let reference = Reference::new(registry);
+        let entries = registry.entries();
         let (mut names, options): (BTreeSet<_>, BTreeSet<_>) =
             reference.descriptions().partition(|(name, _)| is_path(name));
         // A term of the language takes precedence over an option with the same name.

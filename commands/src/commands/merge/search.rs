@@ -62,7 +62,8 @@ pub(super) fn merge(
         out.print(merged.to_json());
     } else {
         merged.scenarios.iter().for_each(|result| out.print(&result.report));
-        let (total, results) = (merged.scenarios.len(), merged.scenarios.iter());
+        let total = merged.scenarios.len();
+        let results = merged.scenarios.iter();
         let passed = results.filter(|result| result.verdict == Exit::Success).count();
         if total > 1 {
             out.print(format_args!(
@@ -129,8 +130,8 @@ fn describe_missing(mut missing: impl Iterator<Item = u32>, shards: u32) -> Opti
     let listed: Vec<String> =
         missing.by_ref().take(MAX_LISTED).map(|index| index.to_string()).collect();
     let count = listed.len() + missing.count();
-    let (verb, ellipsis) =
-        (if count == 1 { "is" } else { "are" }, if count > listed.len() { ", ..." } else { "" });
+    let verb = if count == 1 { "is" } else { "are" };
+    let ellipsis = if count > listed.len() { ", ..." } else { "" };
     (count > 0).then(|| {
         format!(
             "{count} of {shards} shards {verb} missing or incomplete: {}{ellipsis}",

@@ -34,7 +34,9 @@ pub fn build_chart(
     runs: &[String],
     requested: &[String],
 ) -> Result<Chart, Error> {
-    let (mut values, mut shades, mut notes) = (Vec::new(), Vec::new(), Vec::new());
+    let mut values = Vec::new();
+    let mut shades = Vec::new();
+    let mut notes = Vec::new();
     let mut axis: Option<(String, Unit)> = None;
     let mut names = Vec::new();
     for run in runs {
@@ -178,7 +180,8 @@ fn fault_intervals(
         }
     }
     let names = fault_names(scenario);
-    let (mut shades, mut notes) = (Vec::new(), Vec::new());
+    let mut shades = Vec::new();
+    let mut notes = Vec::new();
     for (fault, intervals) in intervals {
         let partial: Vec<_> =
             intervals.into_iter().filter(|interval| *interval != (0, end)).collect();

@@ -125,7 +125,8 @@ pub fn run_for_inspection(
     if matches!(scenario.trace, TraceLevel::Off | TraceLevel::Summary) {
         scenario.trace = TraceLevel::Messages;
     }
-    let (name, dir) = (scenario.name.clone(), runs_dir.join(run_directory::id(scenario)));
+    let name = scenario.name.clone();
+    let dir = runs_dir.join(run_directory::id(scenario));
     let (exit, _) = out.record(true, |out| {
         run_all(out, &RunnerArgs::with_runs_dir(runs_dir), &overrides, &sources, &planned)
     });

@@ -90,7 +90,9 @@ pub fn find_failing_seed(
         let loader = base.loader(sources, registry);
         let search = Search { loader, scenario: &base.scenario, chaos: None, requested: &[] };
         let mut report = SearchReport::new(&search);
-        let (mut passed, mut inconclusive, mut fingerprints) = (0, Vec::new(), BTreeSet::new());
+        let mut passed = 0;
+        let mut inconclusive = Vec::new();
+        let mut fingerprints = BTreeSet::new();
         // The search skips a seed for which the scenario is invalid, and that seed then stays next.
         let mut remaining = seeds.iter().peekable();
         // Programs that run in real time must not compete for the CPUs.
@@ -101,7 +103,8 @@ pub fn find_failing_seed(
                 if remaining.peek() != Some(&trial.seed) {
                     return ControlFlow::Break(());
                 }
-                let (seed, is_decided) = (trial.seed, trial.inconclusive.is_none());
+                let seed = trial.seed;
+                let is_decided = trial.inconclusive.is_none();
                 if fingerprints.len() < 2 {
                     fingerprints.insert(trial.fingerprint);
                 }
@@ -143,7 +146,8 @@ pub fn find_failing_seed(
         }
         let mut label = out.style(Style::Success, "PASS");
         if let Some(reason) = report.inconclusive_reason(0) {
-            (exit, label) = (Exit::Inconclusive, out.style(Style::Warning, "INCONCLUSIVE"));
+            exit = Exit::Inconclusive;
+            label = out.style(Style::Warning, "INCONCLUSIVE");
             if inconclusive.is_empty() {
                 text = format!("no seed failed, but {reason}");
             }

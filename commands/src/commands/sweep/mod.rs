@@ -154,7 +154,8 @@ pub fn sweep_for_chart(
     metrics: &[String],
 ) -> Result<PathBuf, Error> {
     let mut args = SweepArgs { runs_dir: runs_dir.to_owned(), ..SweepArgs::default() };
-    (args.overrides.all_variants, args.chart.y) = (true, metrics.to_vec());
+    args.overrides.all_variants = true;
+    args.chart.y = metrics.to_vec();
     if Sweep::new(out, registry, received, &args, file)?.plan.description.axes.is_empty() {
         let (_, planned) = plan::plan_runs(
             Console::new(ColorChoice::Never, true),
@@ -404,7 +405,8 @@ impl<'a> Sweep<'a> {
         });
         let mut progress =
             Progress::new(pending_indices.len(), self.args.json || self.out.is_quiet());
-        let (mut failed_runs, mut rows) = (0, Vec::new());
+        let mut failed_runs = 0;
+        let mut rows = Vec::new();
         let mut failure = None;
         let mut on_row = |row: RunRow| {
             let has_passed = row.json("verdict") == Some("\"pass\"");
@@ -438,7 +440,8 @@ impl<'a> Sweep<'a> {
             return Err(conflict.into());
         }
         if interrupt::is_requested() {
-            let (done, total) = (rows.len(), pending_indices.len());
+            let done = rows.len();
+            let total = pending_indices.len();
             let message = format!(
                 "interrupted: {done} of {total} runs were done; repeat the command to resume"
             );

@@ -92,7 +92,8 @@ pub(super) fn check(
     let mut parts = replay_recordings(&scenario, recordings)
         .map_err(|divergence| Error::new(Exit::Nondeterminism, divergence))?;
     let contents: Vec<_> = recordings.iter().map(|it| &it.contents).collect();
-    let (stop, stopped_at) = (scenario.stop, last_activity(&contents));
+    let stop = scenario.stop;
+    let stopped_at = last_activity(&contents);
     let limit = SimTime::ZERO.after(stop.at);
     let is_stopped_early = parts.idle_since.is_none() && stopped_at < limit;
     if is_stopped_early {

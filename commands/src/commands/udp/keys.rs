@@ -32,7 +32,8 @@ pub fn load_keys(
             return Err(format!("--key belongs to {owner}, but this node is {node}"));
         }
         None => {
-            let (file, fingerprint) = (file.display(), secret.fingerprint());
+            let file = file.display();
+            let fingerprint = secret.fingerprint();
             return Err(format!(
                 "{file}: the peers file has no node with this key ({fingerprint})"
             ));

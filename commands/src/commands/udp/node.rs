@@ -155,7 +155,8 @@ fn run_standalone(
     args: &NodeArgs,
 ) -> Result<Exit, LoopError> {
     let stop = interrupt::install_shutdown_handler();
-    let (id, scenario) = (deployment.first_node, deployment.scenario);
+    let id = deployment.first_node;
+    let scenario = deployment.scenario;
     out.note(format_args!(
         "{id} of {} at {}, cluster {:?}; recording in {}",
         deployment.addresses.len(),
@@ -180,7 +181,8 @@ fn run_standalone(
         }
         (result, _) => result?,
     };
-    let (counters, counts) = (&outcome.outcome.counters, &outcome.loop_outcome.stats);
+    let counters = &outcome.outcome.counters;
+    let counts = &outcome.loop_outcome.stats;
     out.print(format_args!(
         "{id}: {} messages sent, {} received, {} indications; {} datagrams sent, {} received\n",
         counters.messages,

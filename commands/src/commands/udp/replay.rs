@@ -131,7 +131,8 @@ fn replay_run(
     for note in notes {
         out.note(format_args!("note: {note}"));
     }
-    let (mut inputs, mut outputs) = (0, 0);
+    let mut inputs = 0;
+    let mut outputs = 0;
     for recording in &recordings {
         let mut sources = Sources::new();
         let scenario = recording.scenario(&mut sources, registry, received).map_err(Error::io)?;

@@ -137,8 +137,8 @@ impl FinishedRun<'_> {
     /// Tabulates the real and simulated metrics.
     fn comparison_table(&self) -> String {
         let mut text = String::new();
-        let (real, simulated_value) =
-            (&self.run.metrics.counters, &self.simulated.metrics.counters);
+        let real = &self.run.metrics.counters;
+        let simulated_value = &self.simulated.metrics.counters;
         let mut row = |name: &str, real: String, simulated: String| {
             let _ = writeln!(text, "  {name:<22}{real:>14}{simulated:>14}");
         };
@@ -155,7 +155,8 @@ impl FinishedRun<'_> {
         ] {
             row(name, real.to_string(), simulated_value.to_string());
         }
-        let (real, simulated) = (self.latencies(), latencies(self.simulated.trace.as_ref()));
+        let real = self.latencies();
+        let simulated = latencies(self.simulated.trace.as_ref());
         // Collected runs have no message latencies, because their clocks are less precise than a typical latency.
         if self.loop_stats.is_empty() {
             return text;
@@ -238,7 +239,8 @@ fn latencies(trace: Option<&Trace>) -> Histogram {
         if let TraceEventKind::Recv { sent, from, .. } = trace_event.kind
             && from != trace_event.node
         {
-            let (at, event) = (trace_event.at, trace_event.id);
+            let at = trace_event.at;
+            let event = trace_event.id;
             latencies.add(sent, Moment { at, event });
         }
     }

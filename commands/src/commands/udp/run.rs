@@ -269,7 +269,8 @@ impl RunCommand<'_> {
         finished_run.save(out, &document, wall_ms)?;
         let mut text = finished_run.render(out, name_width);
         if name_width.is_none() {
-            let (flag, program) = (run_report::runs_flag(&args.runs_dir), program_name());
+            let flag = run_report::runs_flag(&args.runs_dir);
+            let program = program_name();
             let consent =
                 if scenario.protocol.hosting.program.is_some() { " --allow-programs" } else { "" };
             text.push_str(&format!(

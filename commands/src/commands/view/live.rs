@@ -155,7 +155,8 @@ impl LiveServer {
 
     /// Returns the path after the token, unless the request comes from another site. The host reveals DNS rebinding.
     fn authorized_path(&self, request: &Request<Body>) -> Option<String> {
-        let (headers, address) = (request.headers(), self.address);
+        let headers = request.headers();
+        let address = self.address;
         let is_own = *headers.get("host")? == address.to_string()
             && headers.get("origin").is_none_or(|it| *it == format!("http://{address}"));
         if !is_own {

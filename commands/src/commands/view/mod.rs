@@ -113,7 +113,8 @@ fn render_traces(
     received: Trust,
     args: &ViewArgs,
 ) -> Result<(String, OutputPath), Error> {
-    let (mut loaded, mut dirs) = (Vec::new(), Vec::new());
+    let mut loaded = Vec::new();
+    let mut dirs = Vec::new();
     let part = match args.run.len() {
         1 => args.at.map_or(Part::Failure, Part::Around),
         _ => Part::Recorded,
@@ -130,8 +131,8 @@ fn render_traces(
     if let [loaded_run, other_run] = viewer_data.as_mut_slice()
         && let Some([first, second]) = first_difference(loaded_run.trace, other_run.trace)
     {
-        (loaded_run.diverges_at, other_run.diverges_at) =
-            (first.map(|event| event.id), second.map(|event| event.id));
+        loaded_run.diverges_at = first.map(|event| event.id);
+        other_run.diverges_at = second.map(|event| event.id);
     }
     let output = output_path(args, &dirs);
     Ok((render_html(&viewer_data), output))

@@ -69,7 +69,8 @@ impl Flooding {
     /// Multicasts the known values, or decides the smallest one after the last round.
     fn next_round(&mut self, fx: &mut impl Effects<Self>) {
         self.round += 1;
-        let (round, values) = (self.round, self.values.clone());
+        let round = self.round;
+        let values = self.values.clone();
         if round <= self.last_round {
             fx.request(Either::Left(Multicast(Proposal { round, values })));
         } else if let Some(value) = values.into_iter().next() {

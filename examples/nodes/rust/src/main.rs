@@ -31,7 +31,8 @@ fn call_store(state: &Mutex<State>, me: &Value, mut body: Value) -> Value {
         state.next_id += 1;
         let id = state.next_id;
         state.pending.insert(id, sender);
-        (body["msg_id"], body["key"]) = (id.into(), "database".into());
+        body["msg_id"] = id.into();
+        body["key"] = "database".into();
     }
     send(me, &"lin-kv".into(), body);
     response.recv().unwrap()
@@ -79,7 +80,8 @@ fn main() -> Result<(), Box<dyn Error>> {
         }
         let state = Arc::clone(&state);
         thread::spawn(move || {
-            let (me, body) = (&message["dest"], &message["body"]);
+            let me = &message["dest"];
+            let body = &message["body"];
             let mut response = match body["txn"].as_array() {
                 Some(steps) => json!({"type": "txn_ok", "txn": execute(&state, me, steps.clone())}),
                 None => json!({"type": "init_ok"}),

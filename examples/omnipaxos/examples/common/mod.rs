@@ -85,7 +85,8 @@ impl Cluster {
         }
         let has_messages = !messages.is_empty();
         for message in messages {
-            let (from, to) = (message.get_sender(), message.get_receiver());
+            let from = message.get_sender();
+            let to = message.get_receiver();
             if !self.isolated.contains(&from) && !self.isolated.contains(&to) {
                 self.get(to).handle_incoming(message);
             }

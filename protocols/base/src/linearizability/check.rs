@@ -173,7 +173,9 @@ impl<S: SequentialSpec> InitialConditions<S> {
         };
         let mut ends: Vec<_> = history.iter().enumerate().filter_map(ended).collect();
         ends.sort();
-        let (mut low, mut high, mut next) = (0, ends.len() - 1, 0);
+        let mut low = 0;
+        let mut high = ends.len() - 1;
+        let mut next = 0;
         while low < high {
             let result = steps.with_limit(steps.remaining / PROBE_BUDGET_DIVISOR, |steps| {
                 self.search(history, ends[next].0, steps)

@@ -84,7 +84,8 @@ impl<'a, S: SequentialSpec> History<'a, S> {
             invoked_at: vec![0; count as usize],
             hints: Vec::new(),
         };
-        let (mut returned, mut pending) = (Vec::new(), Vec::new());
+        let mut returned = Vec::new();
+        let mut pending = Vec::new();
         let mut group_indexes = BTreeMap::new();
         for PendingCount { request, count } in earlier {
             group_indexes.insert(request, pending.len());

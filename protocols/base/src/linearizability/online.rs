@@ -272,7 +272,8 @@ impl<S: SequentialSpec, K: CallKey> OnlineChecker<S, K> {
 
     /// Checks the remaining histories at the end of a run.
     pub fn finish(&mut self) -> CheckResult {
-        let (mut violation, mut decided) = (None::<Violation>, !self.gave_up);
+        let mut violation = None::<Violation>;
+        let mut decided = !self.gave_up;
         for object in self.objects.values() {
             match object.start.check(&object.history, &mut self.steps) {
                 Verdict::Linearizable => (),
@@ -330,7 +331,8 @@ impl<S: SequentialSpec, K: CallKey> Object<S, K> {
             None => "which no order of the calls explains".into(),
             Some(allowed) => format!("but the earlier responses allow only {allowed}"),
         };
-        let (node, request) = (key.client().named(), summary(&operation.request));
+        let node = key.client().named();
+        let request = summary(&operation.request);
         let message = Description::about(
             key,
             format!("{node} received `{received}` for {key} {request}, {reason}"),

@@ -258,7 +258,8 @@ impl<'a, S: SequentialSpec> Search<'a, S> {
         goal: Goal,
         steps: &mut StepBudget,
     ) -> SearchResult<S> {
-        (self.mode, self.pruned) = (mode, false);
+        self.mode = mode;
+        self.pruned = false;
         self.stack.clear();
         self.seen.clear();
         for start in starts {
@@ -426,7 +427,9 @@ fn dominates(fewer: &[u32], more: &[u32]) -> bool {
 
 impl Level {
     fn new<S: SequentialSpec>(history: &History<'_, S>, linearized: Rc<Linearized>) -> Self {
-        let (mut minimal, mut horizon, mut earliest_hint) = (Vec::new(), u64::MAX, u64::MAX);
+        let mut minimal = Vec::new();
+        let mut horizon = u64::MAX;
+        let mut earliest_hint = u64::MAX;
         for index in linearized.missing(history.returned.len()) {
             let returned = &history.returned[index];
             if returned.operation.invoked_at > horizon {

@@ -96,8 +96,8 @@ impl<'h> Inference<'h> {
         // For each key: the values that a read must end with, and whether they are the whole result.
         let mut expected: BTreeMap<u64, (Vec<i64>, bool)> = BTreeMap::new();
         for (step, (key, access)) in self.history[index].steps.iter().enumerate() {
-            let (accesses, (suffix, is_whole)) =
-                (self.keys.entry(*key).or_default(), expected.entry(*key).or_default());
+            let accesses = self.keys.entry(*key).or_default();
+            let (suffix, is_whole) = expected.entry(*key).or_default();
             match access {
                 Access::Write(value) => {
                     let previous = accesses.installed.insert(index, *value);
@@ -131,7 +131,8 @@ impl<'h> Inference<'h> {
                     if suffix.is_empty() && !*is_whole {
                         accesses.readers.entry(values.last().copied()).or_default().push(index);
                     }
-                    (*suffix, *is_whole) = (values.clone(), true);
+                    *suffix = values.clone();
+                    *is_whole = true;
                     accesses.reads.push(Read { reader: index, step, values });
                 }
                 Access::Read(_) => (),
@@ -245,7 +246,8 @@ impl<'h> Inference<'h> {
             }
         }
         let readers_of = |version| accesses.readers.get(&version).into_iter().flatten().copied();
-        let (mut version, mut observed) = (None, BTreeMap::new());
+        let mut version = None;
+        let mut observed = BTreeMap::new();
         for value in order {
             let Write { writer, previous, .. } = accesses.writes[&value];
             if observed.insert(writer, value) != previous {

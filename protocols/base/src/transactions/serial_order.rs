@@ -42,8 +42,9 @@ struct Prefix {
 
 impl Prefix {
     fn new(Inference { history, keys, is_committed, graph, .. }: &Inference<'_>) -> Prefix {
-        let (mut vertices, mut missing_dependencies, mut readers) =
-            (vec![Vertex::default(); graph.vertices], vec![0; graph.vertices], Vec::new());
+        let mut vertices = vec![Vertex::default(); graph.vertices];
+        let mut missing_dependencies = vec![0; graph.vertices];
+        let mut readers = Vec::new();
         for (from, to, _) in &graph.edges {
             vertices[*from].successors.push(*to);
             missing_dependencies[*to] += 1;
@@ -109,10 +110,13 @@ impl Prefix {
 
 /// Searches depth first, and prefers the order of completion.
 pub(super) fn search(inference: &Inference<'_>) -> Verdict {
-    let (mut prefix, mut order, mut dead_ends) =
-        (Prefix::new(inference), Vec::<Priority>::new(), BTreeSet::new());
-    let (mut after, mut is_dead_end, mut longest, mut blocked) =
-        (Bound::Unbounded, false, 0, Vec::new());
+    let mut prefix = Prefix::new(inference);
+    let mut order = Vec::<Priority>::new();
+    let mut dead_ends = BTreeSet::new();
+    let mut after = Bound::Unbounded;
+    let mut is_dead_end = false;
+    let mut longest = 0;
+    let mut blocked = Vec::new();
     for _ in 0..STEPS + STEPS_PER_VERTEX * prefix.vertices.len() {
         if prefix.ready.is_empty() {
             return Verdict::Valid;
@@ -124,15 +128,14 @@ pub(super) fn search(inference: &Inference<'_>) -> Verdict {
             if prefix.allows(index) {
                 prefix.push(index);
                 order.push(next);
-                (after, is_dead_end) = (Bound::Unbounded, dead_ends.contains(&prefix.hash));
+                after = Bound::Unbounded;
+                is_dead_end = dead_ends.contains(&prefix.hash);
             }
             continue;
         }
         if order.len() >= longest {
-            (longest, blocked) = (
-                order.len(),
-                prefix.ready.iter().map(|(.., index)| *index).take(REPORTED_MAX).collect(),
-            );
+            longest = order.len();
+            blocked = prefix.ready.iter().map(|(.., index)| *index).take(REPORTED_MAX).collect();
         }
         dead_ends.insert(prefix.hash);
         let Some(last @ (has_readers, _, index)) = order.pop() else {
@@ -148,7 +151,8 @@ pub(super) fn search(inference: &Inference<'_>) -> Verdict {
             });
         };
         prefix.pop(index);
-        (after, is_dead_end) = (Bound::Excluded(last), !has_readers);
+        after = Bound::Excluded(last);
+        is_dead_end = !has_readers;
     }
     Verdict::NoKnownAnomaly
 }

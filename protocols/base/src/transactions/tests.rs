@@ -19,12 +19,12 @@ fn apply<'s>(state: &'s mut State, (key, access): &(u64, Access), datatype: Data
 
 /// Generates transactions that sometimes read an old state, and that have unreliable outcomes and times.
 fn random_history(rng: &mut ChaCha8Rng, datatype: Datatype) -> Vec<Transaction> {
-    let (mut states, mut value) = (alloc::vec![State::default()], 0);
+    let mut states = alloc::vec![State::default()];
+    let mut value = 0;
     let transaction = |index: usize| {
-        let (mut view, mut latest) = (
-            states[index.saturating_sub(rng.random_range(0..6_usize).saturating_sub(3))].clone(),
-            states[index].clone(),
-        );
+        let mut view =
+            states[index.saturating_sub(rng.random_range(0..6_usize).saturating_sub(3))].clone();
+        let mut latest = states[index].clone();
         let steps = Vec::from_iter((0..rng.random_range(1..4)).map(|_| {
             value += 1;
             let key = rng.random_range(0..2);
@@ -87,7 +87,8 @@ fn is_legal(
 
 #[test]
 fn agrees_with_trying_every_order() {
-    let (mut rng, mut illegal) = (ChaCha8Rng::seed_from_u64(1), 0);
+    let mut rng = ChaCha8Rng::seed_from_u64(1);
+    let mut illegal = 0;
     for datatype in [Datatype::List, Datatype::Register].repeat(1_000) {
         let history = random_history(&mut rng, datatype);
         for level in [Isolation::Snapshot, Isolation::Serializable, Isolation::StrictSerializable] {

@@ -249,7 +249,8 @@ impl<Q: AtLeast<Reliable>> ThreePhaseCommit<Q> {
     /// Restarts the coordinator timeout. The timeout grows with the distance between this process's ID and the initial
     /// coordinator's ID, so that only one process at a time becomes the new coordinator.
     fn reset_coordinator_timer(&mut self, fx: &mut impl Effects<Self>) {
-        let (me, nodes) = (fx.me().0, fx.nodes());
+        let me = fx.me().0;
+        let nodes = fx.nodes();
         let rank = (me + nodes - self.settings.coordinator.0 % nodes) % nodes;
         // The initial coordinator can be a participant under a later coordinator. It ranks last.
         let rank = if rank == 0 { nodes } else { rank };
@@ -425,7 +426,8 @@ mod tests {
     #[test]
     fn restarted_process_only_requests_decision() {
         let mut harness = boot_process(2);
-        let (disk, incarnation) = (TransactionLog::default(), 1);
+        let disk = TransactionLog::default();
+        let incarnation = 1;
         let requests = harness.boot_with(Boot { disk, incarnation }).effects();
         assert_eq!(requests.last(), Some(&send_effect(Group::Others, StateRequest)));
         assert_eq!(receive(&mut harness, 1, StateRequest), []);

@@ -400,7 +400,8 @@ mod tests {
         assert_eq!(vote_effects, [Effect::Persist(TransactionLogRecord::Voted), vote.clone()]);
         assert_eq!(harness.timer(TwoPhaseTimer::Timeout).effects(), []);
         assert_eq!(harness.marks(), ["blocked"]);
-        let (mut disk, incarnation) = (TransactionLog::default(), 1);
+        let mut disk = TransactionLog::default();
+        let incarnation = 1;
         disk.apply(TransactionLogRecord::Voted);
         let mut harness = new_harness(1);
         assert_eq!(harness.boot_with(Boot { disk, incarnation }).effects(), []);
@@ -412,7 +413,8 @@ mod tests {
 
     #[test]
     fn restarted_coordinator_without_decision_aborts() {
-        let (disk, incarnation) = (TransactionLog::default(), 1);
+        let disk = TransactionLog::default();
+        let incarnation = 1;
         let mut harness = new_harness(0);
         let effects = harness.boot_with(Boot { disk, incarnation }).effects();
         assert_eq!(effects[2], Effect::Indicate(Decide(TransactionOutcome::Abort)));

@@ -205,7 +205,8 @@ impl<C: Payload> Pbft<C> {
     /// Once the request is prepared, the replica broadcasts `Commit`. Once a quorum has sent `Commit`, the request is
     /// ready to execute.
     fn advance_slot(&mut self, sequence_number: u64, fx: &mut impl Effects<Self>) {
-        let (quorum, me) = (self.quorum(fx), fx.me());
+        let quorum = self.quorum(fx);
+        let me = fx.me();
         let is_normal = self.status == Status::Normal;
         let Some(slot) = self.slots.get_mut(&sequence_number) else {
             return;
@@ -275,7 +276,8 @@ impl<C: Payload> Pbft<C> {
 /// Checkpoints and garbage collection (§4.3).
 impl<C: Payload> Pbft<C> {
     fn take_checkpoint(&mut self, fx: &mut impl Effects<Self>) {
-        let (me, sequence_number) = (fx.me(), self.last_executed);
+        let me = fx.me();
+        let sequence_number = self.last_executed;
         let requests = core::mem::take(&mut self.executed_since_checkpoint);
         let checkpoint = Checkpoint { sequence_number, requests };
         let signature = self.signatures.sign(me, &(CHECKPOINT_TAG, &checkpoint));
@@ -396,8 +398,8 @@ impl<C: Payload> Pbft<C> {
         fx: &mut impl Effects<Self>,
     ) -> bool {
         let statement = (CHECKPOINT_TAG, &stable.checkpoint);
-        let (request_count, interval) =
-            (stable.checkpoint.requests.len(), self.settings.checkpoint_interval);
+        let request_count = stable.checkpoint.requests.len();
+        let interval = self.settings.checkpoint_interval;
         let is_well_formed = request_count as u64 == interval
             && stable.checkpoint.sequence_number.is_multiple_of(interval);
         is_well_formed && self.is_signed_by_quorum(&statement, &stable.proof, fx)

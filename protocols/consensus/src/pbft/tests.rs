@@ -74,7 +74,8 @@ fn commits_after_quorum_of_commit_messages() {
     assert_eq!(receive(&mut harness, 2, Message::Commit(expected_proposal.clone())), []);
     assert_eq!(receive(&mut harness, 2, Message::Commit(expected_proposal.clone())), []);
     let committed = receive(&mut harness, 3, Message::Commit(expected_proposal));
-    let (index, command) = (1, 'a');
+    let index = 1;
+    let command = 'a';
     let expected = Effect::Indicate(LogIndication::Committed { index, command });
     assert!(committed.contains(&expected), "{committed:?}");
 }

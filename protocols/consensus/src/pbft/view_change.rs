@@ -161,7 +161,8 @@ impl<C: Payload> Pbft<C> {
         fx: &mut impl Effects<Self>,
     ) {
         fx.mark("view_entered");
-        (self.view, self.status) = (view, Status::Normal);
+        self.view = view;
+        self.status = Status::Normal;
         let stable =
             view_changes.iter().filter_map(|change| change.view_change.stable_checkpoint.as_ref());
         let stable = stable.max_by_key(|stable| stable.checkpoint.sequence_number);

@@ -48,7 +48,8 @@ fn agreement_among<V: Payload, P: Port<Indication = Decide<V>>>(
                 if let Some((theirs, before)) = values.iter().find(|(theirs, _)| *theirs != value)
                     && is_covered(cx.failures, *other)
                 {
-                    let (value, theirs) = (summary(value), summary(theirs));
+                    let value = summary(value);
+                    let theirs = summary(theirs);
                     let message =
                         format!("{} decided {value}, and {} {theirs}", node.named(), other.named());
                     return Err(Violation {

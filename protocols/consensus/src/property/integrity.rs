@@ -28,7 +28,8 @@ pub(crate) fn integrity<V: Payload, P: Port<Indication = Decide<V>>>() -> impl C
                 let is_replay = cx.is_recovering(node) && !*reported && first == value;
                 *reported = true;
                 if !is_replay {
-                    let (first, second) = (summary(first), summary(value));
+                    let first = summary(first);
+                    let second = summary(value);
                     let message = format!("{} decided {first}, and then {second}", node.named());
                     return cx.conflict(at.0, &[node], message);
                 }

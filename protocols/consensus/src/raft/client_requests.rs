@@ -82,7 +82,8 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
         if self.is_transferring() {
             return;
         }
-        let (me, members) = (fx.me(), self.persistent.log.members());
+        let me = fx.me();
+        let members = self.persistent.log.members();
         match request {
             ClientRequest::Command(command) => {
                 self.append_entry(EntryPayload::Command(command), fx)

@@ -18,7 +18,8 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
     /// Figure 2, rules for leaders, rule 4: if there is an N > `commit_index` such that a majority has `match_index` ≥
     /// N and the entry at N is from `current_term`, set `commit_index` to N.
     pub(super) fn advance_commit_index(&mut self, fx: &mut impl Effects<Self>) {
-        let (me, log) = (fx.me(), &self.persistent.log);
+        let me = fx.me();
+        let log = &self.persistent.log;
         let Role::Leader(leadership) = &self.role else {
             return;
         };

@@ -28,7 +28,8 @@ pub(super) enum ElectionCause {
 impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
     /// Restarts the election timer. The timeout is randomized each time, which makes split votes rare.
     pub(super) fn reset_election_timer(&mut self, fx: &mut impl Effects<Self>) {
-        let (min, max) = (self.settings.election_timeout_min, self.settings.election_timeout_max);
+        let min = self.settings.election_timeout_min;
+        let max = self.settings.election_timeout_max;
         let range = max.as_nanos().saturating_sub(min.as_nanos()) / 1000;
         let range = u32::try_from(range).unwrap_or(u32::MAX - 1);
         let jitter = fx.jitter("election timeout", range + 1);
@@ -82,7 +83,8 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
     /// reset the election timer, and send `RequestVote` to all other servers.
     pub(super) fn become_candidate(&mut self, cause: ElectionCause, fx: &mut impl Effects<Self>) {
         fx.mark("election");
-        let (me, term) = (fx.me(), self.persistent.current_term + 1);
+        let me = fx.me();
+        let term = self.persistent.current_term + 1;
         let last_log = self.persistent.log.last();
         let request = match cause {
             ElectionCause::Timeout => Message::RequestVote { term, last_log },
@@ -115,7 +117,8 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
     /// Converts to leader: initializes `next_index` and `match_index`, and appends a no-op entry.
     fn become_leader(&mut self, fx: &mut impl Effects<Self>) {
         fx.mark("leader_elected");
-        let (me, last_index) = (fx.me(), self.persistent.log.last().index);
+        let me = fx.me();
+        let last_index = self.persistent.log.last().index;
         let members = self.persistent.log.members().iter();
         let peers = members.filter(|member| **member != me);
         let peers: BTreeMap<_, _> =
@@ -328,7 +331,8 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
     ) {
         let is_new_term = term != self.persistent.current_term;
         if is_new_term || voted_for != self.persistent.voted_for {
-            (self.persistent.current_term, self.persistent.voted_for) = (term, voted_for);
+            self.persistent.current_term = term;
+            self.persistent.voted_for = voted_for;
             let voted_for =
                 if self.settings.has_bug(Bug::KeepsVoteInMemory) { None } else { voted_for };
             fx.persist(DiskWrite::Term { term, voted_for });

@@ -82,7 +82,8 @@ impl LeaderLog {
     /// Summarizes the log of a server, if it is a leader.
     fn of<C: Payload, Q>(server: &Raft<C, Q>) -> Option<LeaderLog> {
         let log = &server.persistent.log;
-        let (last_included_index, last) = (log.last_included().index, log.last());
+        let last_included_index = log.last_included().index;
+        let last = log.last();
         server.is_leader().then(|| LeaderLog {
             term: server.current_term(),
             last_included_index,
@@ -104,7 +105,8 @@ fn leader_append_only<C: Payload, Q>(
     let Some(old) = before.as_ref().filter(|old| old.continues_as(after)) else {
         return Ok(());
     };
-    let (new, index) = (&after.persistent.log, old.last.index);
+    let new = &after.persistent.log;
+    let index = old.last.index;
     // Compaction removes entries that the checksum covered. In that case, compare only the last entry's term.
     let is_kept = match new.last_included().index {
         first if first > index => true,
@@ -232,7 +234,8 @@ fn match_index_never_decreases<C, Q>(
     };
     for (node, match_index) in match_indexes {
         // Skip a server that was removed and added again in this step, because it starts over with `match_index` 0.
-        let (log, first) = (&after.persistent.log, old.last.index + 1);
+        let log = &after.persistent.log;
+        let first = old.last.index + 1;
         let was_always_member =
             (first..=log.last().index).all(|index| log.members_at(index).contains(node));
         if let Some(new_progress) = new.peers.get(node)
@@ -268,7 +271,8 @@ fn first_difference<C: Payload>(a: &RaftLog<C>, b: &RaftLog<C>, last: u64) -> Op
         return None;
     }
     let count = u32::try_from(last - first).unwrap_or(u32::MAX);
-    let (a, b) = (a.entries_after(first, count), b.entries_after(first, count));
+    let a = a.entries_after(first, count);
+    let b = b.entries_after(first, count);
     let mut pairs = a.iter().zip(b);
     if let Some(offset) = pairs.position(|(a, b)| a != b) {
         return Some(first + 1 + offset as u64);

@@ -41,10 +41,12 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
         if peer.match_index < round.last_index {
             return;
         }
-        let (now, last_index) = (fx.monotonic(), self.persistent.log.last().index);
+        let now = fx.monotonic();
+        let last_index = self.persistent.log.last().index;
         let has_caught_up = peer.match_index == last_index
             || now.since(round.start_time) < self.settings.election_timeout_min;
-        (round.last_index, round.start_time) = (last_index, now);
+        round.last_index = last_index;
+        round.start_time = now;
         if has_caught_up && !self.is_transferring() && self.may_change_membership() {
             self.change_membership(node, true, fx);
         }

@@ -64,10 +64,12 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
     /// Updates the leader's set of followers to match its learners and the latest configuration. A configuration takes
     /// effect as soon as it is in the log.
     pub(super) fn update_peers(&mut self, fx: &mut impl Effects<Self>) {
-        let (me, log) = (fx.me(), &self.persistent.log);
+        let me = fx.me();
+        let log = &self.persistent.log;
         if let Role::Leader(leader) = &mut self.role {
             let members = log.members();
-            let (peers, learners) = (&mut leader.peers, &leader.learners);
+            let peers = &mut leader.peers;
+            let learners = &leader.learners;
             peers.retain(|peer, _| members.contains(peer) || learners.contains_key(peer));
             let voters = members.iter().filter(|member| **member != me);
             for peer in voters.chain(learners.keys()) {

@@ -72,7 +72,8 @@ impl FollowerProgress {
         if is_stale || self.is_probing && next_index == self.next_index {
             return false;
         }
-        (self.next_index, self.is_probing) = (next_index, true);
+        self.next_index = next_index;
+        self.is_probing = true;
         true
     }
 
@@ -124,7 +125,8 @@ mod tests {
     fn detects_lost_entries_when_later_round_is_acked() {
         let mut progress = FollowerProgress::new(0);
         progress.on_success(0);
-        (progress.next_index, progress.sent_round) = (3, 7);
+        progress.next_index = 3;
+        progress.sent_round = 7;
         assert!(!progress.has_lost_entries(7));
         assert!(progress.has_lost_entries(8));
         progress.on_success(2);

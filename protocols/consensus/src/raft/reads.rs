@@ -71,7 +71,8 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
     /// Reads also wait until the leader has committed an entry from its own term, because until then the leader's
     /// `commit_index` may be lower than an earlier leader's.
     pub(super) fn confirm_reads(&mut self, fx: &mut impl Effects<Self>) {
-        let (me, members) = (fx.me(), self.persistent.log.members());
+        let me = fx.me();
+        let members = self.persistent.log.members();
         let Role::Leader(leader) = &mut self.role else {
             return;
         };

@@ -43,7 +43,8 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
         payload: EntryPayload<C>,
         fx: &mut impl Effects<Self>,
     ) -> DiskWrite<C> {
-        let (term, prev_index) = (self.persistent.current_term, self.persistent.log.last().index);
+        let term = self.persistent.current_term;
+        let prev_index = self.persistent.log.last().index;
         if let EntryPayload::Command(command) = &payload {
             self.uncommitted.0.insert(command.clone(), prev_index + 1);
         }
@@ -113,8 +114,9 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
             // `next_index` and retry.
             AppendResult::Rejected { rejected_index, reject_hint } => {
                 if bug == Some(Bug::AcceptsStaleRejection) {
-                    (peer.next_index, peer.match_index, peer.is_probing) =
-                        (reject_hint + 1, reject_hint, true);
+                    peer.next_index = reject_hint + 1;
+                    peer.match_index = reject_hint;
+                    peer.is_probing = true;
                     self.send_entries(from, fx);
                 } else if peer.on_rejection(rejected_index, reject_hint) {
                     self.send_entries(from, fx);
@@ -147,8 +149,9 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
 
     /// Sends one batch of entries starting at `next_index`, or the snapshot if those entries are compacted.
     fn send_entries(&mut self, to: NodeId, fx: &mut impl Effects<Self>) {
-        let (term, leader_commit, log) =
-            (self.persistent.current_term, self.commit_index, &self.persistent.log);
+        let term = self.persistent.current_term;
+        let leader_commit = self.commit_index;
+        let log = &self.persistent.log;
         let Role::Leader(leader) = &mut self.role else {
             return;
         };
@@ -262,7 +265,8 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
         let skips_check = prev_log.index == 1 && self.settings.has_bug(Bug::SkipsFirstEntryCheck);
         // Figure 2, AppendEntries RPC, receiver rule 2: reply false if the log has no entry at `prev_log_index` whose
         // term matches `prev_log_term`.
-        let (prev_log_index, prev_log_term) = (prev_log.index, prev_log.term);
+        let prev_log_index = prev_log.index;
+        let prev_log_term = prev_log.term;
         let local_term = log.position(prev_log_index).map(|position| position.term);
         if local_term != Some(prev_log_term) && !skips_check {
             return AppendResult::Rejected {
@@ -308,10 +312,8 @@ impl<C: Payload, Q: AtLeast<FairLoss>> Raft<C, Q> {
         round: u64,
         fx: &mut impl Effects<Self>,
     ) {
-        let (term, stale_term_rejection) = (
-            self.persistent.current_term,
-            AppendResult::Rejected { rejected_index: 0, reject_hint: 0 },
-        );
+        let term = self.persistent.current_term;
+        let stale_term_rejection = AppendResult::Rejected { rejected_index: 0, reject_hint: 0 };
         let result = result.unwrap_or(stale_term_rejection);
         fx.send(to, Message::AppendEntriesResponse { term, result, round });
     }

@@ -109,7 +109,8 @@ pub(super) fn install_snapshot_message<C>(
     term: u64,
     round: u64,
 ) -> Message<C> {
-    let (state, chunk_size) = (&snapshot.state, chunk_size as usize);
+    let state = &snapshot.state;
+    let chunk_size = chunk_size as usize;
     if state.len() <= chunk_size {
         return Message::InstallSnapshot { term, snapshot: snapshot.clone(), round };
     }

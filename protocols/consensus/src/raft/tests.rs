@@ -275,7 +275,8 @@ fn large_snapshot_is_sent_in_chunks() {
     let effects = leader.request(LogRequest::Append('a')).effects();
     assert_eq!(messages_sent_to(&effects, 1).len(), 1);
     receive(&mut leader, 1, append_entries_response(1, AppendResult::Success(2), 1));
-    let (last_index, state) = (2, vec![1, 2, 3, 4, 5, 6, 7]);
+    let last_index = 2;
+    let state = vec![1, 2, 3, 4, 5, 6, 7];
     leader.request(LogRequest::Compact { last_index, state }).effects();
     let mut follower = server(SETTINGS);
     let mut request = |response| {

@@ -38,7 +38,8 @@ const fn basic_settings(min: SimDuration, max: SimDuration) -> Settings {
 }
 
 fn uniform(min_us: u64, max_us: u64) -> Sampler {
-    let (min, max) = (SimDuration::from_micros(min_us), SimDuration::from_micros(max_us));
+    let min = SimDuration::from_micros(min_us);
+    let max = SimDuration::from_micros(max_us);
     Delay::Uniform { min, max }.sampler().expect("the delay distribution should be valid")
 }
 
@@ -134,7 +135,8 @@ fn setup_with_live_nodes(
 
 /// Returns the probability of at least `minimum` successes in `n` trials.
 fn binomial_tail(n: u32, p: f64, minimum: u32) -> f64 {
-    let (mut term, mut sum) = ((0..n).fold(1.0, |all, _| all * (1.0 - p)), 0.0);
+    let mut term = (0..n).fold(1.0, |all, _| all * (1.0 - p));
+    let mut sum = 0.0;
     for k in 0..=n {
         if k >= minimum {
             sum += term;
@@ -391,8 +393,8 @@ fn check_downtime_for_seeds(first: u64, runs: u64) {
         let runs = all.len() as u64;
         let times: Vec<f64> = all.iter().map(|(time, _)| *time).collect();
         let split = all.iter().filter(|(_, split)| *split).count() as u64;
-        let (mean, minimum) =
-            (mean_and_error(&times).0, times.iter().copied().fold(f64::MAX, f64::min));
+        let mean = mean_and_error(&times).0;
+        let minimum = times.iter().copied().fold(f64::MAX, f64::min);
         let case = format!("timeouts of {min} to {max} ms: ms without a leader");
         print_row(&case, "", format!("{mean:.0}"), format!("{split} split"));
         (mean, to_f64(split) / to_f64(runs), minimum)

@@ -9,7 +9,8 @@ use kernel::property::PropertyInfo;
 use crate::reference::history::{Verdict::*, *};
 
 pub fn check<V: Payload>(h: &History, info: &PropertyInfo) -> Option<Verdict> {
-    let (proposals, decisions) = (h.requests::<Propose<V>>(), h.indications::<Decide<V>>());
+    let proposals = h.requests::<Propose<V>>();
+    let decisions = h.indications::<Decide<V>>();
     Some(match info.name {
         "termination" => {
             let surviving_proposals = points(&proposals, |p| {
@@ -61,10 +62,8 @@ pub fn check<V: Payload>(h: &History, info: &PropertyInfo) -> Option<Verdict> {
 }
 
 pub fn check_commit(h: &History, info: &PropertyInfo) -> Option<Verdict> {
-    let (proposals, decisions) = (
-        h.requests::<Propose<TransactionOutcome>>(),
-        h.indications::<Decide<TransactionOutcome>>(),
-    );
+    let proposals = h.requests::<Propose<TransactionOutcome>>();
+    let decisions = h.indications::<Decide<TransactionOutcome>>();
     // Only the first proposal of a node counts.
     let vote = |node, index| events_before(&proposals, index).iter().find(|p| p.node == node);
     let has_voted = |node, outcome, index| vote(node, index).is_some_and(|p| p.value.0 == outcome);

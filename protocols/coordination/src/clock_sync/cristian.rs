@@ -107,7 +107,8 @@ impl Cristian {
             adjustment: SimDuration::from_nanos(offset.abs_diff(self.offset)),
         });
         fx.disarm(Timeout);
-        (self.offset, self.attempt) = (offset, None);
+        self.offset = offset;
+        self.attempt = None;
     }
 }
 

@@ -36,11 +36,13 @@ fn bounded_error() -> impl Checker<ClockSync> {
             return Ok(());
         };
         cx.count();
-        let (error, bound) = (clock_error(reading, cx.moment.at), reading.error_bound);
+        let error = clock_error(reading, cx.moment.at);
+        let bound = reading.error_bound;
         if error <= bound {
             return Ok(());
         }
-        let (error, bound) = (error.rounded(), bound.rounded());
+        let error = error.rounded();
+        let bound = bound.rounded();
         let message = format!(
             "the clock of {} was off by {error}, but its error bound was {bound}",
             node.named()

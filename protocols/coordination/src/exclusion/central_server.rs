@@ -174,7 +174,8 @@ mod tests {
     }
 
     fn grant_to(to: u32) -> Effect<CentralServer> {
-        let (to, msg) = (Group::One(NodeId(to)), Message::Grant);
+        let to = Group::One(NodeId(to));
+        let msg = Message::Grant;
         Effect::Request(Transmit { to, msg })
     }
 
@@ -196,7 +197,8 @@ mod tests {
         let mut harness = TestHarness::new(CentralServer::new(NodeId(1)));
         let grant = arrival_from(1, Message::Grant);
         let effects = harness.boot().indication(grant).effects();
-        let (to, msg) = (Group::One(NodeId(1)), Message::Release);
+        let to = Group::One(NodeId(1));
+        let msg = Message::Release;
         assert_eq!(effects, [Effect::Request(Transmit { to, msg })]);
     }
 }

@@ -203,12 +203,14 @@ mod tests {
     }
 
     fn reply(from: u32) -> Arrival<Message> {
-        let (from, msg) = (NodeId(from), Message::Reply);
+        let from = NodeId(from);
+        let msg = Message::Reply;
         Arrival { from, msg }
     }
 
     fn reply_to(to: u32) -> TestEffect {
-        let (to, msg) = (Group::One(NodeId(to)), Message::Reply);
+        let to = Group::One(NodeId(to));
+        let msg = Message::Reply;
         Effect::Request(Transmit { to, msg })
     }
 

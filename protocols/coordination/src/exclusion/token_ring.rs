@@ -155,12 +155,14 @@ mod tests {
     const IDLE_HOLD_TIME: SimDuration = SimDuration::from_millis(1);
 
     fn forward_token(to: u32) -> Effect<TokenRing> {
-        let (to, msg) = (Group::One(NodeId(to)), Token);
+        let to = Group::One(NodeId(to));
+        let msg = Token;
         Effect::Request(Transmit { to, msg })
     }
 
     fn token() -> Arrival<Token> {
-        let (from, msg) = (NodeId(1), Token);
+        let from = NodeId(1);
+        let msg = Token;
         Arrival { from, msg }
     }
 

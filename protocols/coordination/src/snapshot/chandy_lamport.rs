@@ -87,7 +87,8 @@ impl Protocol for ChandyLamport {
 impl ChandyLamport {
     /// Records the local state, then applies the marker-sending rule.
     fn record_state(&mut self, snapshot: u32, fx: &mut impl Effects<Self>) {
-        let (me, nodes) = (fx.me(), (0..fx.nodes()).map(NodeId));
+        let me = fx.me();
+        let nodes = (0..fx.nodes()).map(NodeId);
         let recording = Recording {
             balance: self.balance,
             in_flight: 0,

@@ -37,7 +37,8 @@ impl Property<Exclusion> for EntryCounter {
     }
 
     fn finish(&mut self, _: &RunEnd) -> CheckResult {
-        let (name, value) = ("entries", MeasuredValue::Count(self.0));
+        let name = "entries";
+        let value = MeasuredValue::Count(self.0);
         CheckResult::Measured(vec![Measurement { name, value }])
     }
 }
@@ -95,17 +96,20 @@ fn maekawa() -> impl Node<Offers = Exclusion> {
 /// contention (Maekawa 1985, §5). No process starves, and mutual exclusion holds.
 fn check_maekawa_cost(runs: u64) {
     for (nodes, quorum) in [(9_u32, 5_u64), (16, 7), (25, 9)] {
-        let (min_cost, max_cost) = (3 * (quorum - 1), 5 * (quorum - 1));
+        let min_cost = 3 * (quorum - 1);
+        let max_cost = 5 * (quorum - 1);
         let setup = |seed| {
             let mut setup = Setup::new(nodes, seed);
-            let (min, max) = (ms(1), ms(10));
+            let min = ms(1);
+            let max = ms(10);
             setup.network.default_channel.latency = Delay::Uniform { min, max }
                 .sampler()
                 .expect("the delay distribution should be valid");
             setup.network.default_channel.fifo = true;
             setup
         };
-        let (mut messages, mut entries) = (0, 0);
+        let mut messages = 0;
+        let mut entries = 0;
         for seed in 0..runs {
             let single_node =
                 vec![NodeId(u32::try_from(seed).expect("the value should fit in a u32") % nodes)];

@@ -7,8 +7,8 @@ use kernel::property::PropertyInfo;
 use crate::reference::history::*;
 
 pub fn check(h: &History, info: &PropertyInfo) -> Option<Verdict> {
-    let (requests, events) =
-        (h.requests::<SnapshotRequest>(), h.indications::<SnapshotIndication>());
+    let requests = h.requests::<SnapshotRequest>();
+    let events = h.indications::<SnapshotIndication>();
     let records = select(&events, |event| match *event {
         Recorded(snapshot) => Some(snapshot),
         _ => None,

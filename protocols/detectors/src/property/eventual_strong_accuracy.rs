@@ -90,7 +90,8 @@ impl EventualStrongAccuracy {
     }
 
     fn violation(since: Moment, observer: NodeId, suspect: NodeId, verb: &str) -> CheckResult {
-        let (observer_id, suspect_id) = (observer.named(), suspect.named());
+        let observer_id = observer.named();
+        let suspect_id = suspect.named();
         let message = format!("{observer_id} {verb} {suspect_id}, which is correct");
         CheckResult::Violated(Violation::new(since, &[observer], message))
     }
@@ -130,7 +131,8 @@ impl<G: Guarantee> Property<Detector<G>> for EventualStrongAccuracy {
             return Self::violation(last.since, last.observer, last.suspect, &verb);
         }
         if let Some((suspect, observer, _)) = first {
-            let (observer, suspect) = (observer.named(), suspect.named());
+            let observer = observer.named();
+            let suspect = suspect.named();
             return CheckResult::Pending(format!(
                 "{observer} suspected {suspect} when the run ended"
             ));
@@ -152,8 +154,8 @@ mod tests {
     #[test]
     fn a_pending_suspicion_does_not_hide_a_late_one() {
         let ms = |ms| SimTime::ZERO.after(SimDuration::from_millis(ms));
-        let (suspect, restore) =
-            (DetectorEvent::Suspect(NodeId(1)), DetectorEvent::Restore(NodeId(1)));
+        let suspect = DetectorEvent::Suspect(NodeId(1));
+        let restore = DetectorEvent::Restore(NodeId(1));
         let observations: [(_, Observation<'_, Detector<Accurate>>); 4] = [
             (0, Observation::Indicated(NodeId(0), &suspect)),
             (500, Observation::Indicated(NodeId(0), &restore)),

@@ -126,7 +126,8 @@ impl<G: Guarantee> Property<Detector<G>> for DetectorMetrics {
             name: "mistakes",
             value: MeasuredValue::CountPerPair(self.mistakes.clone()),
         }];
-        let (mut undetected, mut unnoticed) = (vec![], vec![]);
+        let mut undetected = vec![];
+        let mut unnoticed = vec![];
         for (crashed, (since, is_detected)) in &self.down {
             let suspects = |node: &NodeId| self.suspicions.contains(&(*crashed, *node));
             let observers =
@@ -167,7 +168,8 @@ mod tests {
     #[test]
     fn suspecting_a_departed_node_is_neither_a_detection_nor_a_mistake() {
         let [n0, n1] = [0, 1].map(NodeId);
-        let (suspect, restore) = (DetectorEvent::Suspect(n1), DetectorEvent::Restore(n1));
+        let suspect = DetectorEvent::Suspect(n1);
+        let restore = DetectorEvent::Restore(n1);
         let observations: [Observation<'_, Detector<Accurate>>; 6] = [
             Observation::Absent(n1),
             Observation::Crashed(n1),

@@ -32,7 +32,8 @@ impl<G: Guarantee> Property<Detector<G>> for StrongAccuracy {
         {
             // A process that has recovered still counts as having crashed.
             if self.failures.is_up_and_honest(*suspect) && !self.failures.has_crashed(*suspect) {
-                let (observer_id, suspect_id) = (observer.named(), suspect.named());
+                let observer_id = observer.named();
+                let suspect_id = suspect.named();
                 let message =
                     format!("{observer_id} suspected {suspect_id}, which had not crashed");
                 return Err(Violation::new(moment, &[observer], message));

@@ -70,7 +70,8 @@ impl<G: Guarantee> Property<Detector<G>> for StrongCompleteness {
             if late.is_empty() {
                 continue;
             }
-            let (observer_names, crashed_name) = (node_list(&late), node_list(&[node]));
+            let observer_names = node_list(&late);
+            let crashed_name = node_list(&[node]);
             if late.iter().any(|observer| end.is_final(self.start(*observer, since))) {
                 let in_time = match self.suspicions.since(late[0], node) {
                     Some(_) => "in time",

@@ -38,7 +38,8 @@ pub fn check(h: &History, info: &PropertyInfo) -> Option<Verdict> {
         .collect();
     Some(match info.name {
         "strong_accuracy" => always(&suspicions, |s| {
-            let (node, index) = (s.suspect, s.from.index);
+            let node = s.suspect;
+            let index = s.from.index;
             h.has_crashed(node, index) || h.is_absent(node, index) || h.is_byzantine(node, index)
         }),
         "strong_completeness" => all(h.nodes(), |crashed| {

@@ -314,7 +314,8 @@ impl Swim {
     }
 
     fn next_target(&mut self, fx: &mut impl Effects<Self>) -> Option<NodeId> {
-        let (me, nodes) = (fx.me(), fx.nodes());
+        let me = fx.me();
+        let nodes = fx.nodes();
         let mut excluded = self.members.exclusion_list(&[me], &fx.env().late_joiners);
         let eligible_count = excluded.eligible_count(nodes);
         if eligible_count == 0 {
@@ -483,7 +484,8 @@ impl Swim {
         piggyback: &Piggyback,
         fx: &mut impl Effects<Self>,
     ) {
-        let (me, nodes) = (fx.me(), fx.nodes());
+        let me = fx.me();
+        let nodes = fx.nodes();
         let sender_alive = MembershipUpdate {
             member: from,
             record: MemberRecord { incarnation: piggyback.incarnation, state: MemberState::Alive },
@@ -508,7 +510,8 @@ impl Swim {
         self.increase_health_multiplier(1);
         self.incarnation = received_record.incarnation.next();
         let record = MemberRecord { incarnation: self.incarnation, state: MemberState::Alive };
-        let (member, reporter) = (fx.me(), fx.me());
+        let member = fx.me();
+        let reporter = fx.me();
         self.buffer.add(MembershipUpdate { member, record, reporter });
     }
 
@@ -588,7 +591,8 @@ impl Swim {
         let record = self.record_of(to, fx);
         if record.state > MemberState::Alive {
             updates.retain(|update| update.member != to);
-            let (member, reporter) = (to, fx.me());
+            let member = to;
+            let reporter = fx.me();
             updates.insert(0, MembershipUpdate { member, record, reporter });
         }
         let incarnation = self.incarnation;

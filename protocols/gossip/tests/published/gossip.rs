@@ -231,8 +231,8 @@ fn pull_has_smaller_residue(scale: Scale) {
             mean_and_error(&column(&results, |result| result.residue)).0
         };
         let pull_residue = [1, 2, 3].map(|k| {
-            let (push_residue, pull_residue) =
-                (residue(ContactMode::Push, k), residue(ContactMode::Pull, k));
+            let push_residue = residue(ContactMode::Push, k);
+            let pull_residue = residue(ContactMode::Pull, k);
             assert_within_tolerance(
                 &format!("pull, feedback, counter, k={k}: residue"),
                 0.0,
@@ -327,7 +327,8 @@ fn rounds_to_inform_all_nodes(scale: Scale) {
         let mut copies: [Vec<f64>; 3] = Default::default();
         for &nodes in sizes {
             let n = f64::from(nodes);
-            let (log2, ln) = (n.log2(), n.ln());
+            let log2 = n.log2();
+            let ln = n.ln();
             let formulas = [log2 + ln, log2 + ln.log2(), n.ln() / 3f64.ln() + ln.log2()];
             let contacts = [ContactMode::Push, ContactMode::Pull, ContactMode::PushPull];
             let mut means = [0.0; 3];
@@ -340,7 +341,8 @@ fn rounds_to_inform_all_nodes(scale: Scale) {
                 offsets[index].push(measured - formulas[index]);
                 copies[index].push(mean_and_error(&sent).0);
                 if contact == ContactMode::Push {
-                    let (low, high) = (log2.floor() + ln - 1.116, log2.ceil() + ln + 2.765);
+                    let low = log2.floor() + ln - 1.116;
+                    let high = log2.ceil() + ln + 2.765;
                     let label = format!("{contact:?}, {nodes} nodes: rounds");
                     let extra_tolerance = if scale == Scale::Full { 0.0 } else { 3.0 * error };
                     assert_within_tolerance(

@@ -167,7 +167,8 @@ impl<M: Payload> Arq<M> {
     }
 
     pub(super) fn boot(&mut self, incarnation: u32, receiver_state: ReceiverState) {
-        (self.incarnation, self.receiver_state) = (incarnation, receiver_state);
+        self.incarnation = incarnation;
+        self.receiver_state = receiver_state;
     }
 
     pub(super) fn on_request<P: ArqLayer<M>>(
@@ -377,7 +378,9 @@ fn retransmit<M: Payload, P: ArqLayer<M>>(
     now: LocalTime,
     fx: &mut impl Effects<P>,
 ) {
-    let (base, rtt, last_ack_at) = (buffer.base(), buffer.rtt, buffer.last_ack_at);
+    let base = buffer.base();
+    let rtt = buffer.rtt;
+    let last_ack_at = buffer.last_ack_at;
     let incarnation = fx.env().adversary.claimed_incarnation(incarnation);
     let mut backoffs = buffer.backoffs;
     for (seq, pending) in buffer.due_for_retransmission(now) {
@@ -394,8 +397,10 @@ fn retransmit<M: Payload, P: ArqLayer<M>>(
                 with_jitter(rtt.rto_with_backoff(pending.backoffs), step)
             }
         };
-        (pending.last_sent_at, pending.timeout, pending.deadline, pending.lost) =
-            (now, timeout, now.after(timeout), false);
+        pending.last_sent_at = now;
+        pending.timeout = timeout;
+        pending.deadline = now.after(timeout);
+        pending.lost = false;
         let id = TransmissionId { incarnation, seq, attempt: pending.attempt };
         let msg = pending.msg.clone();
         fx.mark(RETRANSMITTED);

@@ -101,7 +101,8 @@ mod tests {
 
     #[test]
     fn behaves_like_a_btree_map() {
-        let (mut map, mut reference) = (PeerMap::new(), BTreeMap::new());
+        let mut map = PeerMap::new();
+        let mut reference = BTreeMap::new();
         for node in (0..900).map(|step| NodeId(step * step % 331)).chain([NodeId(u32::MAX)]) {
             assert_eq!(map.get_mut(node), reference.get_mut(&node));
             *map.get_or_insert_with(node, || node.0 / 2) += 1;

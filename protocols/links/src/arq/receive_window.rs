@@ -182,8 +182,8 @@ mod tests {
     /// bitmap several times.
     #[test]
     fn matches_reference_set() {
-        let (mut state, mut reference_set) =
-            (ReceiverState::default(), alloc::collections::BTreeSet::new());
+        let mut state = ReceiverState::default();
+        let mut reference_set = alloc::collections::BTreeSet::new();
         for round in 0..40_u64 {
             for step in 0..211 {
                 let seq = round * 100 + step * 37 % 211;

@@ -160,7 +160,8 @@ impl<M> SendBuffer<M> {
         if core::mem::take(&mut self.backoffs) > 0 {
             let timeout = self.rtt.rto();
             for pending in self.window.iter_mut().flatten() {
-                (pending.backoffs, pending.timeout) = (0, timeout);
+                pending.backoffs = 0;
+                pending.timeout = timeout;
                 pending.deadline = pending.last_sent_at.after(timeout);
             }
         }
@@ -220,8 +221,8 @@ impl<M> SendBuffer<M> {
         &mut self,
         now: LocalTime,
     ) -> impl Iterator<Item = (u64, &mut UnackedMessage<M>)> {
-        let (available, has_congestion_control) =
-            (self.available_cwnd(), self.congestion.is_some());
+        let available = self.available_cwnd();
+        let has_congestion_control = self.congestion.is_some();
         let unacked = (self.base..).zip(self.window.iter_mut());
         unacked
             .filter_map(|(seq, slot)| Some((seq, slot.as_mut()?)))

@@ -89,7 +89,8 @@ mod tests {
     #[test]
     fn behaves_like_a_deque_without_leading_free_slots() {
         let mut rng = rand_chacha::ChaCha8Rng::seed_from_u64(1);
-        let (mut window, mut reference) = (SendWindow::new(), VecDeque::new());
+        let mut window = SendWindow::new();
+        let mut reference = VecDeque::new();
         for value in 0..5_000 {
             if rng.random_bool(0.2) {
                 window.push(value);

@@ -207,7 +207,8 @@ impl Attack {
         let active = env.adversary.active;
         let honest = self.is_replayable(&transmit.msg).then(|| transmit.clone());
         let to = transmit.to;
-        let (mut marks, mut sends) = (Vec::new(), vec![transmit]);
+        let mut marks = Vec::new();
+        let mut sends = vec![transmit];
         for (index, behavior) in self.behaviors.iter().enumerate() {
             if active >> index & 1 == 0 {
                 continue;
@@ -332,7 +333,8 @@ fn equivocate(
     sends: &mut Vec<Transmit<AnyMessage>>,
     env: &mut Env,
 ) -> bool {
-    let (me, half) = (env.me, env.nodes.div_ceil(2));
+    let me = env.me;
+    let half = env.nodes.div_ceil(2);
     let is_target = |node: &NodeId| match to {
         [] => *node != me && node.0 >= half,
         to => to.contains(node),

@@ -24,7 +24,8 @@ pub(super) fn flip_bit(msg: &AnyMessage, mut pick: impl FnMut(u32) -> u32) -> Op
     }
     (0..MIN_ATTEMPTS.max(bits)).find_map(|_| {
         let bit = pick(bits);
-        let (index, mask) = ((bit / 8) as usize, 1 << (bit % 8));
+        let index = (bit / 8) as usize;
+        let mask = 1 << (bit % 8);
         bytes[index] ^= mask;
         let other = msg.decode_same_type(&bytes).filter(|other| other != msg);
         bytes[index] ^= mask;

@@ -61,7 +61,8 @@ impl<M: Payload> Property<Port<M>> for FifoDelivery<M> {
     ) -> Result<(), Violation> {
         for (transmission, event) in self.ledger.observe(moment, observation) {
             let failures = &self.ledger.failures;
-            let (from, to) = (transmission.from, transmission.to);
+            let from = transmission.from;
+            let to = transmission.to;
             let channel = self.channels.entry(Endpoints { from, to }).or_default();
             if event == LinkEvent::Sent {
                 channel.send(transmission.msg);
@@ -76,7 +77,9 @@ impl<M: Payload> Property<Port<M>> for FifoDelivery<M> {
             self.deliveries += 1;
             self.exercised |= number > 0;
             let violation = |detail| {
-                let (node, msg, from) = (to.named(), summary(&transmission.msg), from.named());
+                let node = to.named();
+                let msg = summary(&transmission.msg);
+                let from = from.named();
                 let message = format!("{node} delivered {msg} from {from} {detail}");
                 Violation::new(moment, &[to], message)
             };

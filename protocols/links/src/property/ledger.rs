@@ -91,7 +91,8 @@ impl<M: Clone> Transmission<M> {
 
     /// Returns the transmission that `to` delivers.
     pub(super) fn delivered(to: NodeId, arrival: &Arrival<M>) -> Self {
-        let (from, msg) = (arrival.from, arrival.msg.clone());
+        let from = arrival.from;
+        let msg = arrival.msg.clone();
         Transmission { from, to, msg }
     }
 
@@ -170,7 +171,8 @@ impl<M: Payload, T> MessageLedger<M, T> {
                 obligations.add(since, status, &[transmission.to], &description);
             }
         }
-        let (count, pending_count) = (obligations.count, obligations.pending);
+        let count = obligations.count;
+        let pending_count = obligations.pending;
         match obligations
             .into_result("message", format!("{} {discharged}", pluralize(count, "message")))
         {

@@ -29,8 +29,9 @@ pub(super) fn no_creation<M: Payload>(
             {
                 cx.count();
                 if !sent.contains(&Transmission::delivered(to, arrival)) {
-                    let (from, node, msg) =
-                        (arrival.from.named(), to.named(), summary(&arrival.msg));
+                    let from = arrival.from.named();
+                    let node = to.named();
+                    let msg = summary(&arrival.msg);
                     let message = format!(
                         "{node} delivered {msg} from {from}, which never sent it to {node}"
                     );

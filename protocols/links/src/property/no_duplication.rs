@@ -37,8 +37,9 @@ pub(super) fn no_duplication<M: Payload>(overlay: Overlay) -> impl Checker<Port<
                 cx.count();
                 *times += 1;
                 if *times > (*sent).max(1) {
-                    let (from, node, msg) =
-                        (arrival.from.named(), to.named(), summary(&arrival.msg));
+                    let from = arrival.from.named();
+                    let node = to.named();
+                    let msg = summary(&arrival.msg);
                     let sent = if *sent <= 1 { "once" } else { "less often" };
                     let message = format!(
                         "{node} delivered {msg} from {from} {times} times, but it was sent {sent}"

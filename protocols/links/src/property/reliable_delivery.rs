@@ -87,7 +87,8 @@ impl<M: Payload> Property<Port<M>> for ReliableDelivery<M> {
     }
 
     fn finish(&mut self, end: &RunEnd) -> CheckResult {
-        let (ledger, senders) = (&self.ledger, self.senders);
+        let ledger = &self.ledger;
+        let senders = self.senders;
         ledger.finish(
             ["arrived", "had not arrived when the run ended"],
             |transmission, copies| {

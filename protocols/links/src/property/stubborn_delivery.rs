@@ -50,7 +50,8 @@ impl<M: Payload> Property<Port<M>> for StubbornDelivery<M> {
                 }
                 (LinkEvent::Delivered, Some(entry)) => {
                     entry.longest_gap.add(entry.last, moment.at, disruptions);
-                    (entry.count, entry.last) = (entry.count.saturating_add(1), moment);
+                    entry.count = entry.count.saturating_add(1);
+                    entry.last = moment;
                 }
                 (LinkEvent::Delivered, None) => (),
             }

@@ -27,7 +27,8 @@ fn each_identical_send_has_its_own_deadline() {
 
 #[test]
 fn a_replayed_delivery_discharges_no_send() {
-    let (crash, recover) = (Observation::Crashed(NodeId(1)), Observation::Recovered(NodeId(1)));
+    let crash = Observation::Crashed(NodeId(1));
+    let recover = Observation::Recovered(NodeId(1));
     let observations =
         [(0, SEND), (1, DELIVER), (2, SEND), (3, crash), (4, recover), (4, DELIVER), (4, DELIVER)];
     assert!(is_unreliable(&observations[..6]));

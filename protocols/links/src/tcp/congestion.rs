@@ -37,7 +37,8 @@ impl Reno {
     /// Halves the window (§3.2).
     pub(super) fn on_loss(&mut self) {
         self.ssthresh = (self.cwnd / MSS / 2).max(2) * MSS;
-        (self.cwnd, self.bytes_acked) = (self.ssthresh, 0);
+        self.cwnd = self.ssthresh;
+        self.bytes_acked = 0;
     }
 
     /// Halves the window for each retransmission timeout of idle time, down to the initial window (RFC 2861, §3).

@@ -196,7 +196,8 @@ impl<M: Payload> Connection<M> {
             return false;
         }
         self.state = State::FinSent;
-        (self.ack_deadline, self.idle_deadline) = (None, None);
+        self.ack_deadline = None;
+        self.idle_deadline = None;
         self.timer.backoffs = 0;
         self.timer.start(cx.now);
         self.send_control(cx);
@@ -213,7 +214,9 @@ impl<M: Payload> Connection<M> {
     /// Completes the TCP handshake at the client. The final ack is piggybacked if there is data to send.
     pub(super) fn on_syn_ack(&mut self, token: Token, window: u64, tls: Tls, now: LocalTime) {
         if self.state == State::SynSent {
-            (self.state, self.token, self.tls) = (State::Securing, Some(token), tls);
+            self.state = State::Securing;
+            self.token = Some(token);
+            self.tls = tls;
             self.outgoing.open_window(window);
             self.timer.finish_handshake(now);
         }
@@ -390,7 +393,8 @@ impl<M: Payload> Connection<M> {
     /// bytes of each stream, so the stream offsets are the state of the handshake.
     fn advance_tls(&mut self, cx: &mut Context<'_, M>) {
         let flight = u64::from(TLS_FLIGHT);
-        let (received, total) = (self.incoming.next() / flight, self.tls.round_trips());
+        let received = self.incoming.next() / flight;
+        let total = self.tls.round_trips();
         let due = total.min(received + u64::from(self.is_client()));
         while self.outgoing.next() / flight < due && !self.is_peer_closed {
             let was_idle = !self.outgoing.has_in_flight();
@@ -439,7 +443,9 @@ impl<M: Payload> Connection<M> {
 
     /// Sends the SYN, SYN-ACK or FIN whose response the current state awaits, if any.
     pub(super) fn send_control(&self, cx: &mut Context<'_, M>) {
-        let (connection, window, tls) = (self.id, cx.settings.window, self.tls);
+        let connection = self.id;
+        let window = cx.settings.window;
+        let tls = self.tls;
         let control = match (self.state, self.token) {
             (State::SynSent, _) => Control::Syn { connection, window },
             (State::SynReceived, Some(token)) => Control::SynAck { connection, token, window, tls },
@@ -467,7 +473,8 @@ impl<M: Payload> Connection<M> {
         let Some(mut header) = self.header() else {
             return;
         };
-        (header.seq, header.len) = (segment.seq, segment.len);
+        header.seq = segment.seq;
+        header.len = segment.len;
         header.padding = Padding(segment.padding);
         let SentSegment { msg, rest, sent_earlier, .. } = segment;
         let segment = Segment::Stream(DataSegment { header, msg, rest, sent_earlier });

@@ -79,7 +79,8 @@ impl<M: Payload> Tcp<M> {
     }
 
     fn dispatch(&mut self, event: Event<Self>, mut fx: &mut dyn Emit<Self>) {
-        let (settings, now) = (self.settings, fx.monotonic());
+        let settings = self.settings;
+        let now = fx.monotonic();
         let cx = &mut Context { settings, now, fx };
         match event {
             Event::Boot(boot) => self.next_token.incarnation = boot.incarnation,
@@ -237,7 +238,8 @@ impl<M: Payload> Tcp<M> {
     /// Returns whether a segment belongs to an established connection, and completes the handshake if necessary.
     /// Responds with an RST if the connection does not exist.
     fn admit(&mut self, from: NodeId, header: &Header, cx: &mut Context<'_, M>) -> bool {
-        let (id, token) = (header.connection, Some(header.token));
+        let id = header.connection;
+        let token = Some(header.token);
         match self.state_of(id, from, token) {
             None => {
                 cx.send(from, Control::Rst(id, token));

@@ -65,7 +65,8 @@ impl<M> ReceiveBuffer<M> {
 
     /// Adds a segment from the peer.
     pub(super) fn insert(&mut self, segment: DataSegment<M>) -> Position {
-        let (seq, len) = (segment.header.seq, u64::from(segment.header.len));
+        let seq = segment.header.seq;
+        let len = u64::from(segment.header.len);
         if len == 0 || seq < self.next || seq.saturating_add(len) > self.window_end() {
             return Position::Unacceptable;
         }

@@ -31,7 +31,8 @@ impl RetransmissionTimer {
 
     /// Stops the timer and the user timeout.
     pub(super) fn stop(&mut self) {
-        (self.deadline, self.waiting_since) = (None, None);
+        self.deadline = None;
+        self.waiting_since = None;
     }
 
     /// Restarts the timer with twice the RTO.

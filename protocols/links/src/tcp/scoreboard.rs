@@ -81,7 +81,9 @@ impl Scoreboard {
         now: LocalTime,
     ) -> (u64, Option<SimDuration>) {
         let cumulative = self.segments.partition_point(|it| it.seq + it.len <= ack);
-        let (mut bytes, mut sample, previous) = (0, None, self.latest.0);
+        let mut bytes = 0;
+        let mut sample = None;
+        let previous = self.latest.0;
         for position in 0..cumulative + sack.len() {
             let index = position
                 .checked_sub(cumulative)
@@ -94,7 +96,8 @@ impl Scoreboard {
             if core::mem::replace(&mut segment.status, Status::Delivered) == Status::InFlight {
                 self.pipe -= segment.len;
             }
-            (bytes, self.sacked) = (bytes + segment.len, self.sacked + 1);
+            bytes = bytes + segment.len;
+            self.sacked = self.sacked + 1;
             let rtt = now.since(segment.at);
             // An acknowledgment that is too early for the retransmission belongs to the original.
             let is_spurious = segment.is_repeated && Some(rtt) < self.min_rtt;

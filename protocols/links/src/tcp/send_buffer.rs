@@ -231,7 +231,8 @@ impl<M: Payload> SendBuffer<M> {
         let starts = self.scoreboard.detect_losses(is_recovering, srtt, now) && !is_recovering;
         if starts {
             self.reno.on_loss();
-            (self.recover, self.is_urgent) = (self.next, true);
+            self.recover = self.next;
+            self.is_urgent = true;
         }
         starts && self.unsent_bytes > 0
     }
@@ -241,7 +242,8 @@ impl<M: Payload> SendBuffer<M> {
         if self.acked >= self.recover {
             self.reno.on_loss();
         }
-        (self.reno.cwnd, self.recover) = (MSS, self.next);
+        self.reno.cwnd = MSS;
+        self.recover = self.next;
         self.scoreboard.on_timeout();
     }
 

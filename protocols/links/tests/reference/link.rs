@@ -22,7 +22,8 @@ struct Message {
 type Messages = [Event<Message>];
 
 pub fn check(h: &History, info: &PropertyInfo) -> Option<Verdict> {
-    let (mut sends, mut deliveries) = (Vec::new(), Vec::new());
+    let mut sends = Vec::new();
+    let mut deliveries = Vec::new();
     for Event { point, value } in h.requests::<Transmit<Text>>() {
         for to in h.nodes() {
             let is_neighbor = h.overlay.neighbors(point.node).any(|node| node == to);

@@ -253,8 +253,8 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         if self.settings.idempotent {
             messages.retain(|(id, _)| !self.store.has_accepted(*id));
         }
-        let (partitioner, partitions) =
-            (self.settings.partitioner, self.settings.groups.partitions);
+        let partitioner = self.settings.partitioner;
+        let partitions = self.settings.groups.partitions;
         let appended = self.store.appended_count(partitions);
         let records = (appended..).zip(messages).map(|(sequence, (id, publish))| {
             let version = version(&publish);
@@ -275,7 +275,8 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
             for (_, LogRecord { id, .. }) in &records {
                 let groups = self.settings.groups.numbers();
                 let queue = |group| id.for_group(group).producer.queue;
-                let (id, queues) = (*id, groups.map(queue).collect());
+                let id = *id;
+                let queues = groups.map(queue).collect();
                 fx.indicate(MessageEvent::Routed { id, queues });
             }
         }
@@ -597,7 +598,8 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         fx: &mut impl Effects<Self>,
     ) {
         for (group, position, LogRecord { id, key, .. }) in records {
-            let (id, key) = (id.for_group(group), key.clone());
+            let id = id.for_group(group);
+            let key = key.clone();
             let transaction = self.store.last_transaction(group, position.partition);
             fx.indicate(MessageEvent::Read { id, key, position, transaction });
         }

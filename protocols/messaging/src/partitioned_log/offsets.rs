@@ -57,7 +57,8 @@ impl CommittedOffsets {
     /// Returns the latest commit of each group in each partition. Each item is `(group, start position, end offset)`.
     pub fn last_commits(&self) -> impl Iterator<Item = (u8, PartitionOffset, u64)> + '_ {
         self.commits.iter().map(|((group, partition), range)| {
-            let (partition, offset) = (*partition, range.from);
+            let partition = *partition;
+            let offset = range.from;
             (*group, PartitionOffset { partition, offset }, range.end)
         })
     }

@@ -75,7 +75,8 @@ impl Partition {
 
     /// Returns the retained records in the range `from..end`, with their offsets.
     pub fn read(&self, from: u64, end: u64) -> impl Iterator<Item = (u64, &LogRecord)> {
-        let (from, end) = (self.index_of(from), self.index_of(end));
+        let from = self.index_of(from);
+        let end = self.index_of(end);
         let records = self.records.range(from..end.max(from));
         records.map(|stored| (stored.offset, &stored.record))
     }
@@ -109,8 +110,8 @@ impl Partition {
     /// Returns `true` if more than half of the records before `end` have not been compacted yet.
     #[must_use]
     pub fn needs_compaction(&self, end: u64) -> bool {
-        let (compacted_count, record_count) =
-            (self.index_of(self.compacted_offset), self.index_of(end));
+        let compacted_count = self.index_of(self.compacted_offset);
+        let record_count = self.index_of(end);
         record_count > 2 * compacted_count
     }
 
@@ -133,7 +134,8 @@ impl Partition {
 /// Mutations, which the store performs when it applies a change.
 impl Partition {
     pub(super) fn append(&mut self, record: LogRecord, appended_at: LocalTime) {
-        let (offset, bytes) = (self.end_offset, wire::size(&record) as u64);
+        let offset = self.end_offset;
+        let bytes = wire::size(&record) as u64;
         self.end_offset += 1;
         self.bytes += bytes;
         self.records.push_back(StoredRecord { offset, appended_at, bytes, record });

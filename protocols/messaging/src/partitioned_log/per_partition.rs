@@ -131,7 +131,8 @@ where
 /// As in Kafka's replica assignment, the first choices rotate over the brokers, and partitions with the same first
 /// choice have different second choices. The partitions of a failed broker therefore move to several brokers.
 pub(super) fn preferred_leaders(partition: u32, brokers: u32) -> impl Iterator<Item = u32> {
-    let (first, shift) = (partition % brokers, partition / brokers);
+    let first = partition % brokers;
+    let shift = partition / brokers;
     let others =
         (0..brokers - 1).map(move |rank| (first + 1 + (shift + rank) % (brokers - 1)) % brokers);
     [first].into_iter().chain(others)

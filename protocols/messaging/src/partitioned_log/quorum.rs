@@ -158,7 +158,8 @@ impl<Q: AtLeast<FairLoss>> QuorumBroker<Q> {
     fn on_committed(&mut self, index: u64, command: QuorumCommand, fx: &mut impl Effects<Self>) {
         match command {
             QuorumCommand::LeaderChange(term) if term > self.committed.term => {
-                (self.committed.term, self.committed.applied_changes) = (term, 0);
+                self.committed.term = term;
+                self.committed.applied_changes = 0;
                 self.step_down(fx);
                 if self.leader_term == Some(term) {
                     self.become_leader(fx);
@@ -179,7 +180,8 @@ impl<Q: AtLeast<FairLoss>> QuorumBroker<Q> {
         }
         if index.saturating_sub(self.snapshot_index) >= SNAPSHOT_INTERVAL {
             self.snapshot_index = index;
-            let (last_index, state) = (index, wire::encode(&self.committed));
+            let last_index = index;
+            let state = wire::encode(&self.committed);
             fx.request(Either::Left(LogRequest::Compact { last_index, state }));
         }
     }
@@ -222,7 +224,8 @@ impl<Q: AtLeast<FairLoss>> QuorumBroker<Q> {
 
     fn send_leader(&self, to: impl Into<Group>, fx: &mut impl Effects<Self>) {
         if self.broker.is_some() {
-            let (to, epoch) = (to.into(), epoch(self.committed.term));
+            let to = to.into();
+            let epoch = epoch(self.committed.term);
             let msg = Either::Right(ReplicationMessage::LeaderAndIsr(LeaderAndIsr {
                 epoch,
                 leader: Some((fx.me(), epoch)),

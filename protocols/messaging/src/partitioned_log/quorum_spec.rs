@@ -102,7 +102,8 @@ impl QuorumLogSettings {
         let brokers = u64::from(self.brokers);
         let total = brokers + u64::from(self.consumers);
         if !reader.has_nodes("brokers", brokers) || !reader.has_nodes("consumers", total) {
-            (self.brokers, self.consumers) = (1, 1);
+            self.brokers = 1;
+            self.consumers = 1;
         }
         self.log.validate(self.consumers, reader);
     }

@@ -96,7 +96,8 @@ impl<N: Payload, Q: AtLeast<FairLoss>> LeaderRouter<N, Q> {
     }
 
     fn on_message(&mut self, arrival: Ind<<Self as Protocol>::Needs>, fx: &mut impl Effects<Self>) {
-        let (from, Partitioned { partition, msg }) = (arrival.from, arrival.msg);
+        let from = arrival.from;
+        let Partitioned { partition, msg } = arrival.msg;
         match (self.routes.get_mut(partition as usize), msg.right()) {
             (Some(route), Some(Either::Right(ReplicationMessage::LeaderAndIsr(announced))))
                 if from.0 < self.controllers =>

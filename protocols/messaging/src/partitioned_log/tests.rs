@@ -79,7 +79,8 @@ fn publish(
     number: u32,
     key: &str,
 ) -> Vec<(u32, GroupMessage)> {
-    let (id, publish) = (id(number), Publish::with_key(key));
+    let id = id(number);
+    let publish = Publish::with_key(key);
     let msg = Either::Left(ProducerMessage::Publish { id, publish });
     receive(harness, PRODUCER, msg)
 }
@@ -162,7 +163,8 @@ fn group_without_offset_follows_reset_policy() {
     };
     let from_start = [(1, assign(1, &[position(0, 0)]))];
     assert_eq!(join_with_policy(OffsetReset::Earliest).0, from_start);
-    let (generation, partition) = (generation(1), 0);
+    let generation = generation(1);
+    let partition = 0;
     let no_offset = GroupMessage::NoOffset { generation, partition };
     assert_eq!(join_with_policy(OffsetReset::None).0, [(1, no_offset)]);
     let (assigned, mut harness) = join_with_policy(OffsetReset::Latest);
@@ -178,7 +180,8 @@ fn group_without_offset_follows_reset_policy() {
 /// Each group is assigned all partitions and has independent offsets.
 #[test]
 fn every_group_reads_all_records() {
-    let (commits, count) = (CommitMode::AfterProcessing, 2);
+    let commits = CommitMode::AfterProcessing;
+    let count = 2;
     let mut harness = booted(TestBroker::new(BrokerSettings {
         groups: ConsumerGroups { count, ..GROUPS },
         ..settings(commits, true)
@@ -246,7 +249,8 @@ fn cooperative_rebalance_moves_only_necessary_partitions() {
 fn poll_from_earlier_incarnation_is_ignored() {
     let mut harness = broker(CommitMode::AfterProcessing, true);
     let poll = |incarnation| {
-        let (generation, fetch_positions) = (generation(0), vec![]);
+        let generation = generation(0);
+        let fetch_positions = vec![];
         Either::Right(GroupMessage::Poll { incarnation, generation, fetch_positions })
     };
     let expected = [position(0, 0), position(1, 0)];
@@ -301,7 +305,8 @@ fn counts_are_written_atomically_with_the_offset() {
     };
     let commit_changes = persisted_changes(&mut harness, NodeId(1), commit(1, position(0, 0), 2));
     assert_eq!(commit_changes[..2], [LogChange::Committed(0, position(0, 0), 2), count_update(2)]);
-    let (id, replay) = (id(2), Replay::for_all_groups(0));
+    let id = id(2);
+    let replay = Replay::for_all_groups(0);
     let replay_request = Either::Left(ProducerMessage::Replay { id, replay });
     let replayed = persisted_changes(&mut harness, PRODUCER, replay_request);
     assert_eq!(replayed, [LogChange::Replayed { id, replay }, count_update(0)]);
@@ -315,7 +320,8 @@ fn replay_starts_new_generation_at_requested_offset() {
         publish(&mut harness, number, "ann");
     }
     receive(&mut harness, NodeId(1), commit(1, position(0, 0), 3));
-    let (id, replay) = (id(3), Replay::for_all_groups(2));
+    let id = id(3);
+    let replay = Replay::for_all_groups(2);
     let replay = Either::Left(ProducerMessage::Replay { id, replay });
     let reassignment = [(1, with_one_rewind(assign(2, &[position(0, 2), position(1, 0)])))];
     assert_eq!(receive(&mut harness, PRODUCER, replay.clone()), reassignment);
@@ -333,7 +339,8 @@ fn with_one_rewind(mut assignment: GroupMessage) -> GroupMessage {
 /// A replay for one group does not change the other group's offsets.
 #[test]
 fn replay_can_target_a_single_group() {
-    let (commits, count) = (CommitMode::AfterProcessing, 2);
+    let commits = CommitMode::AfterProcessing;
+    let count = 2;
     let mut harness = booted(TestBroker::new(BrokerSettings {
         groups: ConsumerGroups { count, ..GROUPS },
         ..settings(commits, true)
@@ -343,7 +350,8 @@ fn replay_can_target_a_single_group() {
         poll(&mut harness, member, 0, &[]);
         receive(&mut harness, NodeId(member), commit(1, position(0, 0), 1));
     }
-    let (id, replay) = (id(1), Replay { start_offset: 0, group: 2 });
+    let id = id(1);
+    let replay = Replay { start_offset: 0, group: 2 };
     let replay = Either::Left(ProducerMessage::Replay { id, replay });
     let reassignment = [(2, with_one_rewind(assign(2, &[position(0, 0), position(1, 0)])))];
     assert_eq!(receive(&mut harness, PRODUCER, replay), reassignment);
@@ -360,7 +368,9 @@ fn process_new_version(policy: UnknownVersionPolicy) -> (usize, Option<u64>) {
     deliver(assign(1, &[position(0, 0)]));
     let mut records = [0, 1, 2].map(record);
     records[1].version = 2;
-    let (generation, from, records) = (generation(1), position(0, 0), records.to_vec());
+    let generation = generation(1);
+    let from = position(0, 0);
+    let records = records.to_vec();
     let effects = deliver(GroupMessage::Records { generation, from, records });
     let is_processed = |effect: &&Effect<TestConsumer>| matches!(effect, Effect::Indicate(_));
     let committed = sent(&effects).find_map(|(_, msg)| match msg {
@@ -482,7 +492,8 @@ fn slow_consumer_leaves_and_rejoins() {
     assert_eq!(on_timeout, [GroupMessage::Leave { generation }]);
     assert_eq!(sent_messages(harness.timer(LogConsumerTimer::Heartbeat).effects()), []);
     let on_completion = sent_messages(harness.timer(LogConsumerTimer::ProcessingDone).effects());
-    let (from, end) = (position(0, 0), 1);
+    let from = position(0, 0);
+    let end = 1;
     let commits = GroupMessage::Commit { generation, from, end };
     let rejoin = GroupMessage::Poll {
         incarnation: 0,

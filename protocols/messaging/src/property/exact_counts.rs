@@ -77,7 +77,8 @@ impl ExactCounts {
     fn update_obligations(&mut self, key: &Text, node: NodeId, moment: Moment) {
         let default_group = self.groups.is_empty().then_some(0);
         for group in self.groups.iter().copied().chain(default_group) {
-            let (counts, name) = (self.keys.get(key), (key.clone(), group));
+            let counts = self.keys.get(key);
+            let name = (key.clone(), group);
             if counts.is_none_or(|counts| counts.are_exact(group)) {
                 self.inexact.discharge(&name, moment);
             } else {
@@ -89,7 +90,8 @@ impl ExactCounts {
     fn on_accepted(&mut self, id: MessageId, node: NodeId, moment: Moment) {
         if let Some(key) = self.published.remove(&id) {
             let counts = self.keys.entry(key.clone()).or_default();
-            (counts.unconfirmed, counts.accepted) = (counts.unconfirmed - 1, counts.accepted + 1);
+            counts.unconfirmed = counts.unconfirmed - 1;
+            counts.accepted = counts.accepted + 1;
             // Each accepted record restarts the deadline of its key.
             self.inexact.retain(|(inexact, _), _| *inexact != key);
             self.update_obligations(&key, node, moment);

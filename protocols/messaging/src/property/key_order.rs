@@ -50,7 +50,8 @@ impl Property<Messaging> for KeyOrder {
         let last = self.last.entry((id.producer.node, id.producer.queue, key.clone()));
         let (last, since) = last.or_insert((*id, Ignored(moment)));
         if *last > *id {
-            let (node, last) = (*node, *last);
+            let node = *node;
+            let last = *last;
             let description = Description::about(
                 id,
                 format!(
@@ -64,7 +65,8 @@ impl Property<Messaging> for KeyOrder {
                 ..Violation::new(moment, &[node], description)
             });
         }
-        (*last, *since) = (*id, Ignored(moment));
+        *last = *id;
+        *since = Ignored(moment);
         Ok(())
     }
 

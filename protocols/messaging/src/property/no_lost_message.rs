@@ -50,7 +50,8 @@ impl Reports {
 
     /// Returns the last queue on a path of copies that are not settled.
     fn lost_in(&self) -> u8 {
-        let (mut excluded, mut queue) = (self.settled(), 0);
+        let mut excluded = self.settled();
+        let mut queue = 0;
         loop {
             excluded.insert(queue);
             let mut next =

@@ -48,7 +48,8 @@ fn processed(node: u32, seq: u32) -> (NodeId, MessageEvent) {
 }
 
 const fn ended(seq: u32, reason: RemovalReason) -> (NodeId, MessageEvent) {
-    let (id, failures) = (id(seq), 3);
+    let id = id(seq);
+    let failures = 3;
     (NodeId(0), MessageEvent::Removed { id, reason, failures })
 }
 
@@ -116,7 +117,8 @@ fn event_counts_only_when_processed() {
 #[test]
 fn detects_leaked_field() {
     let learned = |forbidden_field: Option<&str>| {
-        let (id, forbidden_field) = (id(0), forbidden_field.map(Text::from));
+        let id = id(0);
+        let forbidden_field = forbidden_field.map(Text::from);
         (NodeId(1), MessageEvent::Disclosed { id, forbidden_field })
     };
     assert_eq!(violated(&[learned(None)]), [""; 0]);
@@ -137,7 +139,8 @@ fn key_order_spans_producer_incarnations() {
 }
 
 fn read(node: u32, seq: u32, partition: u32, offset: u64) -> (NodeId, MessageEvent) {
-    let (id, key) = (id(seq), Text::from(""));
+    let id = id(seq);
+    let key = Text::from("");
     let position = PartitionOffset { partition, offset };
     (NodeId(node), MessageEvent::Read { id, key, position, transaction: None })
 }
@@ -170,7 +173,8 @@ fn recovering_consumer_may_repeat_only_its_own_effect() {
             Observation::Recovered(node),
             Observation::Indicated(node, &report),
         ]);
-        let (at, mut events) = (SimTime::ZERO, all.iter().zip(0..));
+        let at = SimTime::ZERO;
+        let mut events = all.iter().zip(0..);
         let holds = events.all(|(it, event)| checker.observe(Moment { at, event }, it).is_ok());
         assert_eq!(holds, expected);
     }
@@ -227,7 +231,8 @@ fn counts_must_sum_to_number_of_records() {
     let request = MessagingRequest::Publish(Publish::with_key("ann"));
     let with = |counts: [u64; 2]| {
         let counted = (1..).zip(counts).map(|(node, count)| {
-            let (key, group) = (Text::from("ann"), 0);
+            let key = Text::from("ann");
+            let group = 0;
             (NodeId(node), MessageEvent::Counted { key, count, group, partition: None })
         });
         let both = [published(0), published(1), accepted(0), accepted(1)];
@@ -279,7 +284,9 @@ fn a_byzantine_producer_need_not_commit_its_change() {
 #[test]
 fn counts_that_a_takeover_loses_are_not_exact() {
     let request = MessagingRequest::Publish(Publish::with_key("ann"));
-    let (key, count, group) = (Text::from("ann"), 1, 0);
+    let key = Text::from("ann");
+    let count = 1;
+    let group = 0;
     let counted = (NodeId(0), MessageEvent::Counted { key, count, group, partition: None });
     let history = [published(0), accepted(0), counted, took_over(1, 1, None)];
     let mut facts = observations(&history);
@@ -304,7 +311,8 @@ fn partitioned(seq: u32, partition: u32) -> (NodeId, MessageEvent) {
 #[test]
 fn replay_does_not_excuse_duplicates_before_its_offset() {
     let with_start = |start_offset| {
-        let (replay, partition) = (Replay::for_all_groups(start_offset), None);
+        let replay = Replay::for_all_groups(start_offset);
+        let partition = None;
         let replayed = (NodeId(0), MessageEvent::Replayed { id: id(9), replay, partition });
         violated(&[read(1, 0, 0, 4), replayed, read(1, 0, 0, 4)])
     };

@@ -230,7 +230,8 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
                 }
                 Request::Watch(watch) => self.write(SessionChange::WatchAdded(id, watch), fx),
                 Request::Subscribe(pattern) => {
-                    let (node, retained) = (id.producer.node, self.store.retained(&pattern));
+                    let node = id.producer.node;
+                    let retained = self.store.retained(&pattern);
                     for event in retained {
                         match self.settings.qos {
                             QoS::AtMostOnce => Self::send(node, first_sequence, event, fx),

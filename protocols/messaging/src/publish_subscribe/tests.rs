@@ -205,7 +205,9 @@ fn delivery_counts(qos: QoS) -> [(usize, usize); 3] {
         retry_interval: RETRY_INTERVAL,
         max_in_flight: None,
     };
-    let (id, topic, sequence) = (id(2, 0), Topic::from("a"), 7);
+    let id = id(2, 0);
+    let topic = Topic::from("a");
+    let sequence = 7;
     let event = Published { id, topic };
     let mut harness = booted(TestClient::new(settings));
     let mut disk = ReceivedEvents::default();
@@ -268,7 +270,8 @@ fn subscribe() -> Request {
 }
 
 fn publish() -> Request {
-    let (topic, retain) = ("a".into(), false);
+    let topic = "a".into();
+    let retain = false;
     Request::Publish { topic, retain }
 }
 

@@ -21,7 +21,8 @@ pub struct Topic {
 
 impl From<&str> for Topic {
     fn from(name: &str) -> Topic {
-        let (name, headers) = (name.into(), Vec::new());
+        let name = name.into();
+        let headers = Vec::new();
         Topic { name, headers }
     }
 }
@@ -85,7 +86,8 @@ impl TopicFilter {
 pub fn matches(pattern: &str, topic: &str, separator: char, single_wildcard: &str) -> bool {
     let pattern: Vec<&str> = pattern.split(separator).collect();
     let topic: Vec<&str> = topic.split(separator).collect();
-    let (mut pattern_index, mut level) = (0, 0);
+    let mut pattern_index = 0;
+    let mut level = 0;
     // The backtracking point: the pattern index after the last `#`, and the first topic level that this `#` has not
     // consumed.
     let mut backtrack = None;
@@ -103,7 +105,8 @@ pub fn matches(pattern: &str, topic: &str, separator: char, single_wildcard: &st
                 let Some((after_wildcard, resume_level)) = backtrack else {
                     return false;
                 };
-                (pattern_index, level) = (after_wildcard, resume_level + 1);
+                pattern_index = after_wildcard;
+                level = resume_level + 1;
                 backtrack = Some((after_wildcard, level));
             }
         }

@@ -182,7 +182,8 @@ impl Queues {
         let has_enough_nodes =
             reader.has_nodes_excluding("the broker", "queues", declared.named_consumers());
         let mut last = 0;
-        let (mut queues, mut fields) = (Vec::new(), Vec::new());
+        let mut queues = Vec::new();
+        let mut fields = Vec::new();
         for queue in declared.queues {
             let first = last + 1;
             last += if has_enough_nodes { queue.consumers } else { 0 };
@@ -198,7 +199,8 @@ impl Queues {
                 };
                 reader.error(ErrorKind::OutOfRange, queue.name.span, title, label);
             }
-            let (messages, bytes) = (queue.limit, queue.limit_bytes);
+            let messages = queue.limit;
+            let bytes = queue.limit_bytes;
             queues.push(QueueConfig {
                 consumers,
                 denied_consumers,
@@ -321,7 +323,8 @@ impl Declarations {
                 let title = format!("`{name}` has no consumers that could publish this event");
                 reader.error(ErrorKind::Conflict, key.span, title, "never published");
             }
-            let (mut reached, mut unvisited) = (BTreeSet::new(), vec![index]);
+            let mut reached = BTreeSet::new();
+            let mut unvisited = vec![index];
             while let Some(next) = unvisited.pop() {
                 let targets = targets[next].iter().flatten().copied();
                 unvisited.extend(targets.filter(|target| reached.insert(*target)));
@@ -356,7 +359,8 @@ impl Declarations {
             }
         }
         if self.queues.is_empty() && !self.exchanges.is_empty() {
-            let (title, label) = ("exchanges require named queues", "no queues are declared");
+            let title = "exchanges require named queues";
+            let label = "no queues are declared";
             let error = SettingError::new(ErrorKind::Missing, "exchanges", title, label);
             reader.report_error(error.help("add `queues: [(name: \"billing\")]`"));
         }

@@ -141,7 +141,8 @@ impl RoutingTable {
     /// terminates even if the bindings form a cycle.
     fn route_from(&self, source_exchange: &Exchange, publish: &Publish) -> BTreeSet<usize> {
         let mut queues = BTreeSet::new();
-        let (mut visited, mut next) = (vec![&source_exchange.name], 0);
+        let mut visited = vec![&source_exchange.name];
+        let mut next = 0;
         while let Some(exchange) = visited.get(next).and_then(|name| self.exchange(name.as_str())) {
             next += 1;
             let mut destinations = self.matching_destinations(exchange, publish);

@@ -342,7 +342,8 @@ impl QueueSettings {
     fn report_conflicts(&self, reader: &dyn Reader) {
         let conflict =
             |keyword, title, label| reader.error(ErrorKind::Conflict, keyword, title, label);
-        let (polls, batches) = (self.poll_interval.is_some(), self.producer.batching.is_some());
+        let polls = self.poll_interval.is_some();
+        let batches = self.producer.batching.is_some();
         let confirms_late =
             matches!(self.confirm_mode, ConfirmMode::UntilDelivered | ConfirmMode::UntilProcessed);
         let has_groups = matches!(self.order, QueueOrdering::ByKey | QueueOrdering::Total);

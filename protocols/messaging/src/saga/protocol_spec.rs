@@ -83,7 +83,8 @@ impl ProtocolSpec for SagaSettings {
 
 impl SagaSettings {
     fn validate(&mut self, reader: &dyn Reader) {
-        let (services, entries) = (self.services, self.capacity.len());
+        let services = self.services;
+        let entries = self.capacity.len();
         if !reader.has_nodes_excluding("a coordinator", "services", services.into()) {
             self.services = 1;
         }

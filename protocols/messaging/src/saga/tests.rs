@@ -94,7 +94,8 @@ fn coordinator_resumes_sagas_only_from_persisted_log() {
 }
 
 fn service(bug: Option<Bug>) -> TestHarness<TestService> {
-    let (capacity, report_interval) = (Some(1), None);
+    let capacity = Some(1);
+    let report_interval = None;
     let mut harness =
         TestHarness::new(SagaService::new(ServiceSettings { capacity, report_interval, bug }));
     harness.boot();
@@ -122,7 +123,8 @@ fn deliver_request(
 /// service executed the duplicate, the step would never be compensated.
 #[test]
 fn delayed_duplicate_request_has_no_effect() {
-    let (first, second) = (saga(0), saga(1));
+    let first = saga(0);
+    let second = saga(1);
     let mut harness = service(None);
     let executed = (Some(SagaEvent::Executed(first)), Message::Executed(first));
     assert_eq!(deliver_request(&mut harness, Message::Execute(first)), executed);

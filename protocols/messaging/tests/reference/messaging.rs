@@ -126,7 +126,8 @@ pub fn check(h: &History, info: &PropertyInfo) -> Option<Verdict> {
                 )
             };
             always(effects.iter().filter(|x| !is_first(x) && !is_repeat(x)), |x| {
-                let (id, earlier) = (x.value.id, events_before(&events, x.index));
+                let id = x.value.id;
+                let earlier = events_before(&events, x.index);
                 let count = events_before(&effects, x.index + 1)
                     .iter()
                     .filter(|y| y.value.id == id && (is_first(y) || !is_repeat(y)))

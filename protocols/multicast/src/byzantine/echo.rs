@@ -195,7 +195,8 @@ mod tests {
     /// If a process echoed twice, an equivocating sender could collect votes for two payloads from that process.
     #[test]
     fn echoes_only_the_first_send() {
-        let (mut harness, id) = (setup(), id(1, 0));
+        let mut harness = setup();
+        let id = id(1, 0);
         let payload = 7;
         assert_eq!(
             receive_send(&mut harness, 1, id, payload),
@@ -222,7 +223,8 @@ mod tests {
 
     #[test]
     fn delivers_once_at_a_quorum_for_one_payload() {
-        let (mut harness, id) = (setup(), id(1, 0));
+        let mut harness = setup();
+        let id = id(1, 0);
         assert_eq!(receive_echo(&mut harness, 0, id, 7), []);
         assert_eq!(receive_echo(&mut harness, 1, id, 8), []);
         assert_eq!(receive_echo(&mut harness, 2, id, 7), []);

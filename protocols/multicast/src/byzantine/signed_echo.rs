@@ -289,7 +289,8 @@ mod tests {
     #[test]
     fn delivers_with_quorum_of_signatures() {
         for scheme in [SignatureScheme::Symbolic, SignatureScheme::Ed25519] {
-            let (mut sender, id) = (setup(scheme), id(0, 0));
+            let mut sender = setup(scheme);
+            let id = id(0, 0);
             let send = SignedEchoMessage::Send { id, payload: 7 };
             let to_all = |msg| [Effect::Request(Transmit { to: Group::All, msg })];
             assert_eq!(sender.request(Multicast(7)).effects(), to_all(send.clone()));
@@ -352,7 +353,8 @@ mod tests {
     /// BCB4 Consistency: a payload without a quorum of valid signatures is never delivered.
     #[test]
     fn rejects_final_without_valid_quorum() {
-        let (mut harness, id) = (setup(SignatureScheme::Symbolic), id(1, 0));
+        let mut harness = setup(SignatureScheme::Symbolic);
+        let id = id(1, 0);
         let too_few = final_message(id, 7, &[1, 2], 7);
         let duplicate_signers = final_message(id, 7, &[1, 2, 2, 1], 7);
         let unknown_signers = final_message(id, 7, &[1, 2, 4, 5], 7);

@@ -102,7 +102,8 @@ impl<C: Clock, P: Payload, G: Guarantee> ClockedMulticast<C, P, G> {
         Timed { at: sent, payload }: Timed<P, C::Time>,
         fx: &mut impl Effects<Self>,
     ) -> Option<(Deliver<P>, C::Time, C::Time)> {
-        let (me, nodes) = (fx.me(), fx.nodes());
+        let me = fx.me();
+        let nodes = fx.nodes();
         if !self.clock.is_valid_timestamp(&sent, nodes)
             || self.clock.is_too_far_ahead(&sent, || fx.now())
         {

@@ -220,7 +220,9 @@ impl<P: Payload, Q: AtLeast<FairLoss>> Protocol for IpMulticast<P, Q> {
 /// Sender role.
 impl<P: Payload, Q: AtLeast<FairLoss>> IpMulticast<P, Q> {
     fn on_multicast(&mut self, payload: P, fx: &mut impl Effects<Self>) {
-        let (me, nodes, seq) = (fx.me(), fx.nodes(), self.next_seq);
+        let me = fx.me();
+        let nodes = fx.nodes();
+        let seq = self.next_seq;
         fx.indicate(Deliver { origin: me, payload: payload.clone() });
         fx.send(Group::Others, IpMulticastMessage::Data { seq, payload: payload.clone() });
         let is_idle = match self.settings.repair {
@@ -278,7 +280,8 @@ impl<P: Payload, Q: AtLeast<FairLoss>> IpMulticast<P, Q> {
             }
             for node in &buffered.unacked_by {
                 fx.mark("sender_retransmitted");
-                let (seq, payload) = (*seq, buffered.payload.clone());
+                let seq = *seq;
+                let payload = buffered.payload.clone();
                 fx.send(*node, IpMulticastMessage::Data { seq, payload });
             }
         }
@@ -352,7 +355,9 @@ impl<P: Payload, Q: AtLeast<FairLoss>> IpMulticast<P, Q> {
     }
 
     fn on_request_timer(&mut self, fx: &mut impl Effects<Self>) {
-        let (me, nodes, peer_repair) = (fx.me(), fx.nodes(), self.uses_peer_repair());
+        let me = fx.me();
+        let nodes = fx.nodes();
+        let peer_repair = self.uses_peer_repair();
         self.request_timer_armed = false;
         for (sender, window) in &mut self.windows {
             let missing: Vec<u32> = window.missing_seqs().take(MAX_NACK_ENTRIES).collect();
@@ -483,7 +488,8 @@ fn repair_target(turn: u32, sender: NodeId, me: NodeId, nodes: u32) -> NodeId {
     if turn == 0 {
         return sender;
     }
-    let (me, nodes) = (u64::from(me.0), u64::from(nodes));
+    let me = u64::from(me.0);
+    let nodes = u64::from(nodes);
     let sender_offset = (u64::from(sender.0) + nodes - me) % nodes;
     let offset = u64::from(turn);
     let offset = offset + u64::from(offset >= sender_offset);

@@ -180,7 +180,8 @@ mod tests {
     /// later, it is ignored.
     #[test]
     fn delivers_causal_past_first() {
-        let (question, answer) = (data_message(1, 0, 'q'), data_message(2, 0, 'a'));
+        let question = data_message(1, 0, 'q');
+        let answer = data_message(2, 0, 'a');
         let mut harness = TestHarness::new(Layer::new());
         harness.boot();
         assert_eq!(

@@ -274,7 +274,8 @@ mod tests {
         let mut states = Vec::new();
         for code in 0..5_u32.pow(4) {
             let mut harness = TestHarness::new(Layer::new());
-            let (mut delivered, mut waiting) = (0, Vec::new());
+            let mut delivered = 0;
+            let mut waiting = Vec::new();
             harness.boot();
             for seq in [1, 5, 25, 125].map(|power| code / power % 5) {
                 if seq >= delivered && !waiting.contains(&seq) {

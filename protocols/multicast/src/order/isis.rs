@@ -164,7 +164,8 @@ impl<P: Payload, G: AtLeast<BestEffort>> IsisMulticast<P, G> {
             return fx.mark("isis_rejected");
         }
         self.highest_priority += 1;
-        let (number, proposer) = (self.highest_priority, fx.me());
+        let number = self.highest_priority;
+        let proposer = fx.me();
         let priority = Priority { number, proposer };
         self.priorities.insert(id, priority);
         let is_deliverable = false;

@@ -95,7 +95,8 @@ impl<P: Payload> Protocol for LamportMulticast<P> {
 impl<P: Payload> LamportMulticast<P> {
     fn on_multicast(&mut self, payload: P, fx: &mut impl Effects<Self>) {
         self.clock += 1;
-        let (time, origin) = (self.clock, fx.me());
+        let time = self.clock;
+        let origin = fx.me();
         self.queue.insert(OrderKey { time, origin }, payload.clone());
         fx.send(Group::Others, LamportOrderMessage::Data { time, payload });
         self.deliver(fx);
@@ -223,7 +224,8 @@ mod tests {
     fn delivers_after_all_acknowledgments() {
         let mut harness = setup();
         let sent = harness.request(Multicast('x')).effects();
-        let (time, payload) = (1, 'x');
+        let time = 1;
+        let payload = 'x';
         assert_eq!(sent, [send_effect(LamportOrderMessage::Data { time, payload })]);
         assert_eq!(harness.indication(ack(1, 2)).effects(), []);
         assert_eq!(harness.indication(ack(2, 2)).effects(), [deliver_effect(0, 'x')]);

@@ -31,7 +31,8 @@ impl<P: Payload> Property<Port<P>> for Agreement<P> {
     }
 
     fn finish(&mut self, end: &RunEnd) -> CheckResult {
-        let (table, failures) = (&self.table, &self.table.failures);
+        let table = &self.table;
+        let failures = &self.table.failures;
         table.check_deadlines(end, &|_, record, number, timing| {
             let counts = |node| match self.uniform {
                 true => !failures.is_untrusted(node),

@@ -109,7 +109,9 @@ impl<P: Payload, G: Guarantee> Property<MulticastPort<P, G>> for Dissemination<P
     }
 
     fn finish(&mut self, end: &RunEnd) -> CheckResult {
-        let (mut deliveries, mut missing, mut delivered) = (self.windows.clone(), Vec::new(), 0);
+        let mut deliveries = self.windows.clone();
+        let mut missing = Vec::new();
+        let mut delivered = 0;
         let now = Moment { at: end.at, event: 0 };
         for record in self.table.records.values() {
             for (start, _, is_done) in self.table.expected_deliveries(record) {

@@ -65,7 +65,9 @@ impl<T: Property<Port>> Harness<T> {
     /// The deliveries satisfy FIFO, causal and total order, and some messages are identical. Each node lags a few
     /// messages behind the previous one. Node 3 crashes halfway through.
     pub(super) fn peak_size_in_long_run(&mut self, size: impl Fn(&T) -> usize) -> usize {
-        let (mut peak, multicasts, lag) = (0, 20_000, 10);
+        let mut peak = 0;
+        let multicasts = 20_000;
+        let lag = 10;
         for step in 0..multicasts + 3 * lag {
             if step < multicasts {
                 self.multicast(step % 3, step % 1_000);

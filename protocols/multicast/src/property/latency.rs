@@ -46,8 +46,9 @@ impl<P: Payload, G: Guarantee> Property<MulticastPort<P, G>> for DeliveryLatency
         else {
             return Ok(());
         };
-        let (multicast, count, delivered) =
-            (record.multicast(times - 1), record.multicast_count, record.delivered);
+        let multicast = record.multicast(times - 1);
+        let count = record.multicast_count;
+        let delivered = record.delivered;
         if let Some(multicast) = multicast
             && node != origin
             && !self.table.failures.is_untrusted(*origin)

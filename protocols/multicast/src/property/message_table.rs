@@ -190,7 +190,8 @@ impl<P: Payload> MessageTable<P> {
         end: &RunEnd,
         obligation_for: &dyn Fn(NodeId, &MessageRecord, u32, &Timing) -> Option<DeliveryObligation>,
     ) -> CheckResult {
-        let (mut outcomes, mut last_checked) = (ObligationSummary::default(), None);
+        let mut outcomes = ObligationSummary::default();
+        let mut last_checked = None;
         for ((origin, payload), record) in &self.records {
             for (timing, number) in record.timings.iter().zip(1..) {
                 let Some(obligation) = obligation_for(*origin, record, number, timing) else {
@@ -210,8 +211,8 @@ impl<P: Payload> MessageTable<P> {
         let correct = self.correct().count();
         let held = match (outcomes.count, last_checked) {
             (1, Some((payload, multicast))) => {
-                let (payload, members) =
-                    (summary(payload), self.correct_members_since(multicast).count());
+                let payload = summary(payload);
+                let members = self.correct_members_since(multicast).count();
                 let held = format!("{members} of {members} correct nodes delivered {payload}");
                 match correct - members {
                     0 => held,
@@ -257,7 +258,8 @@ impl DeliveryObligation {
         origin: NodeId,
         payload: &str,
     ) -> String {
-        let (trigger_node, verb) = (self.trigger.0.named(), self.trigger.1);
+        let trigger_node = self.trigger.0.named();
+        let verb = self.trigger.1;
         match status {
             ObligationStatus::Pending => format!("{nodes} had not delivered when the run ended"),
             ObligationStatus::Late(at) => {
@@ -288,7 +290,8 @@ impl MessageRecord {
     fn is_repeated(&mut self, node: NodeId, recovery: Moment) -> bool {
         let (last, repeated) = self.repeated.entry(node).or_insert((recovery, 0));
         if *last != recovery {
-            (*last, *repeated) = (recovery, 0);
+            *last = recovery;
+            *repeated = 0;
         }
         *repeated += 1;
         *repeated <= self.counts.count(node)
@@ -338,7 +341,8 @@ impl DeliveryCounts {
         if self.once.is_empty() {
             self.once.resize((nodes as usize).div_ceil(64), 0);
         }
-        let (word, bit) = (node.index() / 64, 1 << (node.0 % 64));
+        let word = node.index() / 64;
+        let bit = 1 << (node.0 % 64);
         if self.once[word] & bit == 0 {
             self.once[word] |= bit;
             return 1;

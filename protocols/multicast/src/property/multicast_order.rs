@@ -98,8 +98,9 @@ impl<P: Payload> Property<Port<P>> for MulticastOrder<P> {
                             format!("{missing} from {}, which causally precedes it", sender.named())
                         }
                     };
-                    let (receiver, payload, origin) =
-                        (node.named(), summary(payload), origin.named());
+                    let receiver = node.named();
+                    let payload = summary(payload);
+                    let origin = origin.named();
                     let description =
                         format!("{receiver} delivered {payload} from {origin} before {missing}");
                     return Err(Violation::new(moment, &[node], description));

@@ -27,8 +27,9 @@ pub(super) fn no_creation<P: Payload>() -> impl Checker<Port<P>> {
             {
                 cx.count();
                 if !multicasts.contains(&(*origin, payload.clone())) {
-                    let (receiver, payload, origin) =
-                        (node.named(), summary(payload), origin.named());
+                    let receiver = node.named();
+                    let payload = summary(payload);
+                    let origin = origin.named();
                     let description = format!(
                         "{receiver} delivered {payload} from {origin}, which never multicast it"
                     );

@@ -61,7 +61,9 @@ impl<P: Payload> Property<Port<P>> for NoDuplication<P> {
             return Ok(());
         };
         self.deliveries += 1;
-        let (mut payload, mut times, mut limit) = (payload, times, record.max_deliveries());
+        let mut payload = payload;
+        let mut times = times;
+        let mut limit = record.max_deliveries();
         if times > limit && self.table.failures.is_untrusted(*origin) {
             self.repeating_senders.insert(*origin);
         }
@@ -69,14 +71,16 @@ impl<P: Payload> Property<Port<P>> for NoDuplication<P> {
             let Some((repeated, record)) = self.find_duplicate(*origin, *node) else {
                 return Ok(());
             };
-            (payload, times, limit) =
-                (repeated, record.delivery_count(*node), record.max_deliveries());
+            payload = repeated;
+            times = record.delivery_count(*node);
+            limit = record.max_deliveries();
         }
         if times <= limit {
             return Ok(());
         }
         let frequency = if limit == 1 { "once" } else { "less often" };
-        let (receiver, payload) = (node.named(), summary(payload));
+        let receiver = node.named();
+        let payload = summary(payload);
         let description = format!(
             "{receiver} delivered {payload} {times} times, but it was multicast {frequency}"
         );

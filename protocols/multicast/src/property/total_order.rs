@@ -99,7 +99,8 @@ impl<P: Payload> TotalOrderChecker<P> {
         self.deliveries += 1;
         let position = self.orders[node.index()].push((Ignored(moment), key.clone()), self.nodes);
         copy[node.index()] = position;
-        let (failures, orders) = (&self.failures, &mut self.orders);
+        let failures = &self.failures;
+        let orders = &mut self.orders;
         for (other, other_position) in (0..).map(NodeId).zip(copy.iter().copied()) {
             if other == node || other_position == 0 || !failures.is_fault_free(other) {
                 continue;
@@ -209,7 +210,8 @@ impl<P: Payload> Property<Port<P>> for TotalOrderChecker<P> {
             }
             _ => {
                 if self.failures.observe(moment, observation) {
-                    let (failures, nodes) = (&self.failures, self.nodes);
+                    let failures = &self.failures;
+                    let nodes = self.nodes;
                     self.unstable.retain(|_, message| !message.is_stable(failures, nodes));
                 }
             }

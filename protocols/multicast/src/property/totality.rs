@@ -65,7 +65,8 @@ impl<P: Payload> Property<Port<P>> for Totality<P> {
         let nth;
         let observation = match *observation {
             Observation::Indicated(node, Deliver { origin, .. }) if counts => {
-                let (count, origin) = (self.delivered.entry((node, *origin)).or_insert(0), *origin);
+                let count = self.delivered.entry((node, *origin)).or_insert(0);
+                let origin = *origin;
                 *count += 1;
                 let payload = Nth(*count);
                 nth = Deliver { origin, payload };

@@ -7,7 +7,8 @@ use multicast::group::{GroupIndication, GroupMessage, GroupRequest, Mode};
 use crate::reference::history::{Verdict::*, *};
 
 pub fn check(h: &History, info: &PropertyInfo) -> Option<Verdict> {
-    let (requests, indications) = (h.requests::<GroupRequest>(), h.indications());
+    let requests = h.requests::<GroupRequest>();
+    let indications = h.indications();
     let sends = select(&requests, |request| match request {
         GroupRequest::Send(message) => Some(message),
         GroupRequest::Elect => None,

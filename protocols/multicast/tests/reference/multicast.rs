@@ -38,7 +38,8 @@ pub fn check_deliveries(
     // The k-th delivery of a message belongs to its k-th multicast. A node that joined late may have missed earlier
     // multicasts.
     let kth_delivery = |m: &Message, k: usize, node| {
-        let (multicasts, deliveries) = (multicasts_of(m), deliveries_of(m, node));
+        let multicasts = multicasts_of(m);
+        let deliveries = deliveries_of(m, node);
         let first_as_member =
             multicasts.iter().position(|c| h.is_correct_since(node, c.index)).unwrap_or(0);
         let caught_up = deliveries
@@ -172,7 +173,8 @@ fn check_order(
             });
         }
         // Direct causes suffice: if every delivery follows its direct causes, it follows the indirect ones.
-        let (cause, multicast) = (&multicasts[earlier], &multicasts[later]);
+        let cause = &multicasts[earlier];
+        let multicast = &multicasts[later];
         let was_delivered =
             deliveries[earlier][multicast.node.index()].is_some_and(|d| d.index < multicast.index);
         let is_cause = cause.node == multicast.node || name == "causal_order" && was_delivered;

@@ -133,8 +133,8 @@ impl OutputChecker {
         fields: Option<Value>,
     ) -> Result<(), Violation> {
         self.has_opaque_output |= fields.is_none();
-        let (mut value, OutputExpectation { subject, pattern, times, .. }) =
-            (with_kind(kind, fields.unwrap_or_default()), &*self.expected);
+        let mut value = with_kind(kind, fields.unwrap_or_default());
+        let OutputExpectation { subject, pattern, times, .. } = &*self.expected;
         let mut text = String::new();
         write_value(&value, &mut text);
         self.has_output_of_kind |= pattern.kind().is_none_or(|it| has_name(&value, it));
@@ -159,7 +159,8 @@ impl OutputChecker {
         }
         outputs.matches += 1;
         if outputs.matches == times.unwrap_or(1) {
-            (outputs.satisfied_at, outputs.satisfied_by) = (Some(moment), text.clone());
+            outputs.satisfied_at = Some(moment);
+            outputs.satisfied_by = text.clone();
         }
         match times.filter(|it| outputs.matches > *it && *subject != Subject::Some) {
             Some(0) => {
@@ -237,7 +238,8 @@ impl OutputChecker {
                 None => CheckResult::NotExercised,
             };
         };
-        let (name, late) = (first.named(), satisfied_at(first));
+        let name = first.named();
+        let late = satisfied_at(first);
         let mut message = match (late, self.outputs.get(first)) {
             (Some(moment), _) => format!("{name} output it only at {}", format_instant(moment.at)),
             (None, None) => format!("{name} had no output"),

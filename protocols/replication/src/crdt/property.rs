@@ -88,7 +88,8 @@ fn counter_error(view: &ReplicaView, included: &[(NodeId, &Issued)]) -> Option<S
         CrdtUpdate::Decrement(amount) => -i128::from(amount),
         CrdtUpdate::Add(_) | CrdtUpdate::Remove(_) => 0,
     });
-    let (counter, sum) = (view.counter, amounts.sum::<i128>());
+    let counter = view.counter;
+    let sum = amounts.sum::<i128>();
     (sum != i128::from(counter))
         .then(|| format!("counted {counter}, but its updates add up to {sum}"))
 }
@@ -160,7 +161,8 @@ impl Property<Crdt> for Convergence {
             let status = end.obligation_status(since.at, converged);
             obligations.add(since, status, &[node], &|| {
                 let outcome = status.describe("converged", "did not converge");
-                let (view, expected) = (summary(view), summary(expected));
+                let view = summary(view);
+                let expected = summary(expected);
                 format!(
                     "{} {outcome}: it has {view}, and {} has {expected}",
                     node.named(),

@@ -24,13 +24,15 @@ impl PnCounter {
             CrdtUpdate::Add(_) | CrdtUpdate::Remove(_) => return,
         };
         let (p, n) = self.0.entry(origin).or_default();
-        (*p, *n) = (p.saturating_add(up.into()), n.saturating_add(down.into()));
+        *p = p.saturating_add(up.into());
+        *n = n.saturating_add(down.into());
     }
 
     fn merge(&mut self, other: &PnCounter) {
         for (origin, &(other_p, other_n)) in &other.0 {
             let (p, n) = self.0.entry(*origin).or_default();
-            (*p, *n) = (other_p.max(*p), other_n.max(*n));
+            *p = other_p.max(*p);
+            *n = other_n.max(*n);
         }
     }
 

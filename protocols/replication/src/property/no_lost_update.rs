@@ -211,7 +211,8 @@ impl<V: Payload> State<V> {
 
 impl<V: Payload> Process<V> {
     fn record_seen(&mut self, value: &V, own: bool) {
-        let (index, written) = (self.seen_count, None);
+        let index = self.seen_count;
+        let written = None;
         self.seen_count += 1;
         let first_seen = self.seen.entry(value.clone()).or_insert(FirstSeen { index, written });
         first_seen.written = first_seen.written.or(own.then_some(index));

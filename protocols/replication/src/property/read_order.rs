@@ -89,18 +89,22 @@ impl<V: Payload> State<V> {
     ) -> Result<(), Violation> {
         cx.count();
         // Empty content is the initial state, which precedes every write.
-        let (mut value, mut begun, mut ended) = (None, 0, 0);
+        let mut value = None;
+        let mut begun = 0;
+        let mut ended = 0;
         for candidate in content {
             let Some((from, until)) = self.written.get(candidate).copied().flatten() else {
                 return Ok(());
             };
             ended = ended.max(until);
             if from >= begun {
-                (value, begun) = (Some(candidate), from);
+                value = Some(candidate);
+                begun = from;
             }
         }
         if let Some(before) = before.filter(|before| ended < before.begun) {
-            let (first, then) = (format_content(&[before.value]), format_content(content));
+            let first = format_content(&[before.value]);
+            let then = format_content(content);
             let (other, at) = *before.read;
             let message =
                 format!("{} read {then}, after {} had read {first}", node.named(), other.named());

@@ -32,7 +32,8 @@ pub(super) fn termination<V: Payload, G: Guarantee>() -> impl Checker<Register<V
         },
         |_, call, status| {
             let status = status.describe("completed", "did not complete");
-            let (node, operation) = (call.node.named(), summary(&call.data));
+            let node = call.node.named();
+            let operation = summary(&call.data);
             format!("{node} invoked {operation}, which {status}").into()
         },
     )

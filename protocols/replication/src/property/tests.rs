@@ -31,7 +31,8 @@ fn violated(steps: &[Step]) -> Vec<&'static str> {
     for name in ["termination", "regularity", "read_order", "linearizability"] {
         let mut property =
             checker::<char, Atomic>(name, 4).expect("the property should have a checker");
-        let (mut event, mut holds) = (0, true);
+        let mut event = 0;
+        let mut holds = true;
         for step in steps {
             event += 1;
             let at = SimTime::ZERO;
@@ -142,7 +143,8 @@ fn a_read_of_several_values_is_as_new_as_the_newest() {
 
 #[test]
 fn own_writes_allows_rewriting_a_seen_value() {
-    let (shows_a, shows_b) = (Reply::Changed(vec!['a']), Reply::Changed(vec!['b']));
+    let shows_a = Reply::Changed(vec!['a']);
+    let shows_b = Reply::Changed(vec!['b']);
     let observations = [
         Observation::<Port>::Indicated(NodeId(0), &shows_b),
         Observation::Requested(NodeId(0), &RegisterOperation::Write('a')),
@@ -181,8 +183,8 @@ fn overlapping_reads_are_matched_by_their_ids() {
 
 #[test]
 fn the_write_of_a_byzantine_process_may_be_read() {
-    let (read, value) =
-        (RegisterOperation::Read(ReadId::default()), Reply::Value(ReadId::default(), vec!['a']));
+    let read = RegisterOperation::Read(ReadId::default());
+    let value = Reply::Value(ReadId::default(), vec!['a']);
     let observations = [
         (0, Observation::<Port>::Byzantine(NodeId(0))),
         (1, Observation::Requested(NodeId(0), &RegisterOperation::Write('a'))),

@@ -25,7 +25,8 @@ const WRITE_TIME: SimDuration = SimDuration::from_secs(2);
 /// Returns whether B's write is silently dropped. A's writes form a Poisson process, B's clock lags, and the latency is
 /// one microsecond.
 fn loses_an_update(seed: u64, per_second: u64, lag: SimDuration, stamping: TimestampKind) -> bool {
-    let (a, b) = (NodeId(0), NodeId(1));
+    let a = NodeId(0);
+    let b = NodeId(1);
     let mut setup = Setup::new(2, seed);
     setup.network.default_channel.latency = Delay::Fixed(SimDuration::from_micros(1))
         .sampler()

@@ -15,7 +15,8 @@ pub fn is_well_formed(h: &History) -> bool {
 }
 
 pub fn check(h: &History, info: &PropertyInfo) -> Option<Verdict> {
-    let (updates, views) = (h.requests::<CrdtUpdate>(), h.indications::<ReplicaView>());
+    let updates = h.requests::<CrdtUpdate>();
+    let views = h.indications::<ReplicaView>();
     let last_view =
         |node, index| events_before(&views, index).iter().rfind(|view| view.node == node);
     // The number of updates of `origin` that were visible to `update`.

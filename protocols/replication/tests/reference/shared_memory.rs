@@ -13,7 +13,8 @@ use crate::reference::history::*;
 type Program = Vec<(Access, Option<Completion>)>;
 
 pub fn check(h: &History, info: &PropertyInfo) -> Option<Verdict> {
-    let (requests, responses) = (h.requests::<Access>(), h.indications::<Completion>());
+    let requests = h.requests::<Access>();
+    let responses = h.indications::<Completion>();
     let process = |p: &Point| (p.node, h.last_fault(EncodedObservation::Crashed, p.node, p.index));
     let response = |request: Point| {
         let id = process(&request);

@@ -21,7 +21,8 @@ impl Edge {
         fx: &mut impl Effects<P>,
     ) -> NodeId {
         let hosts = &call.parameters.hosts;
-        let (first, count) = (hosts.nodes.start, hosts.count());
+        let first = hosts.nodes.start;
+        let count = hosts.count();
         // A DNS record outlives a change in the number of hosts.
         if count == 1 && !matches!(strategy, LoadBalancing::Dns(_)) {
             return NodeId(first);
@@ -129,7 +130,8 @@ pub fn hash_key(key: u64, purpose: &str) -> u64 {
 ///
 /// Source: Lamping and Veach 2014, "A fast, minimal memory, consistent hash algorithm".
 pub fn consistent_hash(hash: u64, buckets: u32) -> u32 {
-    let (mut state, mut bucket) = (hash, 0);
+    let mut state = hash;
+    let mut bucket = 0;
     loop {
         // The next jump goes to (bucket + 1) / r, where r is uniform in (0, 1].
         state = hash_key(state, "");

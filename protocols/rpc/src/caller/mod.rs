@@ -177,7 +177,8 @@ impl<S: Service> Caller<S> {
         parameters: NewCall<S::Request>,
         fx: &mut impl Effects<P>,
     ) {
-        let (number, now) = (self.calls.next_number(), fx.monotonic());
+        let number = self.calls.next_number();
+        let now = fx.monotonic();
         let route = Route { deadline: parameters.deadline, ..Route::default() };
         let mut frames = Vec::with_capacity(self.edges[parameters.edge].policies.len() + 2);
         frames.push(Frame { parent: 0, route, state: State::Deadline, wake_at: route.deadline });
@@ -207,7 +208,8 @@ impl<S: Service> Caller<S> {
             Message::Chunk { call_id, attempt, .. } => (call_id, attempt, None),
             Message::Request { .. } | Message::Cancel { .. } | Message::Frame(_) => return,
         };
-        let (index, now) = (attempt.wrapping_sub(1) as usize, fx.monotonic());
+        let index = attempt.wrapping_sub(1) as usize;
+        let now = fx.monotonic();
         let call = self.calls.get_mut(call_id.number).filter(|call| {
             let attempt = call.attempts.get(index);
             call_id.incarnation == self.incarnation && attempt.is_some_and(|it| it.host == from)
@@ -260,7 +262,8 @@ impl<S: Service> Caller<S> {
         let Some(mut call) = self.calls.take(number) else {
             return;
         };
-        let (attempt, now) = (call.attempts[index], fx.monotonic());
+        let attempt = call.attempts[index];
+        let now = fx.monotonic();
         if matches!(attempt.state, AttemptState::InFlight | AttemptState::Late) {
             call.attempts[index].state = match response {
                 Response::Redirect

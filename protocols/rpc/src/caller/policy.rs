@@ -238,7 +238,8 @@ impl CallPolicy {
             true => OnTimeout::Cancel,
             false => OnTimeout::AcceptLate,
         };
-        let (after, strategy) = (self.timeout, self.load_balancing);
+        let after = self.timeout;
+        let strategy = self.load_balancing;
         let policies = [
             self.max_in_flight.map(|calls| Policy::Limit { calls }),
             self.deadline.map(|after| Policy::Deadline { after }),

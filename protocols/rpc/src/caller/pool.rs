@@ -106,7 +106,8 @@ impl Pools {
         if slot.leases == pool.settings.mode.concurrency() {
             pool.available.push(lease.slot);
         }
-        (slot.leases, slot.last_released) = (slot.leases - 1, now);
+        slot.leases = slot.leases - 1;
+        slot.last_released = now;
         self.released.push(lease.pool as usize);
     }
 
@@ -176,7 +177,8 @@ impl<S: Service> Caller<S> {
             let pool = &mut self.pools.pools[index];
             let position = pool.select()?;
             let lease = Lease { pool: u32::try_from(index).ok()?, slot: pool.available[position] };
-            let (slot, settings) = (&mut pool.slots[lease.slot as usize], &pool.settings);
+            let slot = &mut pool.slots[lease.slot as usize];
+            let settings = &pool.settings;
             let has_expired = slot.leases == 0
                 && slot.connection.is_some()
                 && settings.idle_timeout.is_some_and(|it| now.since(slot.last_released) >= it);
@@ -361,6 +363,8 @@ fn grant<Q, R>(call: &mut Call<Q>, index: usize, lease: Lease, now: LocalTime) -
     if let State::Waiting { since, .. } = frame.state {
         call.timing.pool = call.timing.pool.saturating_add(now.since(since));
     }
-    (frame.state, frame.route.lease, frame.wake_at) = (State::Leased(lease), Some(lease), None);
+    frame.state = State::Leased(lease);
+    frame.route.lease = Some(lease);
+    frame.wake_at = None;
     Step::Descend(index, frame.route)
 }

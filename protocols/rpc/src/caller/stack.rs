@@ -55,7 +55,8 @@ impl<S: Service> Caller<S> {
             Policy::Retry(retry) => {
                 edge.budget.iter_mut().for_each(RetryBudget::deposit);
                 route.avoids_tried |= retry.other_host;
-                let (retries, backoff) = (0, None);
+                let retries = 0;
+                let backoff = None;
                 (State::Retry { retries, backoff }, None)
             }
             Policy::Hedge(hedge) => {
@@ -109,7 +110,8 @@ impl<S: Service> Caller<S> {
         now: LocalTime,
         fx: &mut impl Effects<P>,
     ) -> Step<S::Reply> {
-        let (index, parameters) = (call.attempts.len(), &call.parameters);
+        let index = call.attempts.len();
+        let parameters = &call.parameters;
         let edge = &self.edges[parameters.edge];
         let propagated = if edge.propagates_deadline { route.deadline } else { None };
         let deadline = match propagated {
@@ -169,7 +171,9 @@ impl<S: Service> Caller<S> {
                     && edge.withdraw(fx)
                 {
                     let delay = retry.backoff.sample(*retries, *backoff, fx);
-                    (*retries, *backoff, call.was_retried) = (*retries + 1, Some(delay), true);
+                    *retries = *retries + 1;
+                    *backoff = Some(delay);
+                    call.was_retried = true;
                     if delay == SimDuration::ZERO {
                         return self.wake(call, index, now, fx);
                     }
@@ -233,7 +237,8 @@ impl<S: Service> Caller<S> {
         fx: &mut impl Effects<P>,
     ) -> Step<S::Reply> {
         let frame = &mut call.frames[index];
-        let (route, timing) = (frame.route, &mut call.timing);
+        let route = frame.route;
+        let timing = &mut call.timing;
         frame.wake_at = None;
         let cause = match &mut frame.state {
             State::Retry { .. } if has_expired(&route, now) => ErrorCause::TimedOut,
@@ -292,7 +297,8 @@ impl<S: Service> Caller<S> {
                     OnTimeout::Abandon | OnTimeout::Cancel => AttemptState::Ended,
                 };
                 if action == OnTimeout::Cancel {
-                    let (call_id, key) = (self.call_id(call.number), call.parameters.key);
+                    let call_id = self.call_id(call.number);
+                    let key = call.parameters.key;
                     fx.request(P::datagram(attempt.host, Message::Cancel { call_id, key }));
                 }
                 if let Some(lease) = route.lease {
@@ -330,7 +336,8 @@ impl<S: Service> Caller<S> {
             }
             _ => (),
         }
-        (frame.state, frame.wake_at) = (State::Done, None);
+        frame.state = State::Done;
+        frame.wake_at = None;
     }
 }
 

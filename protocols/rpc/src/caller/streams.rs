@@ -127,7 +127,8 @@ impl<S: Service> Caller<S> {
             if let (count @ 1.., size) = stream.unsent
                 && stream.unread < stream.window.saturating_add(size.into())
             {
-                (stream.unsent.0, stream.unread) = (count - 1, stream.unread + u64::from(size));
+                stream.unsent.0 = count - 1;
+                stream.unread = stream.unread + u64::from(size);
                 fx.request(P::write(
                     stream.connection,
                     Message::Chunk { call_id, attempt: id.attempt, key: stream.key, size },

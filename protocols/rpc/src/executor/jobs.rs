@@ -65,7 +65,8 @@ impl<S: Service, T: Clone> Executor<S, T> {
     /// Runs a computation of a job as soon as a core is free.
     fn compute<P: ServerLayer<S>>(&mut self, number: u32, work: Sampler, fx: &mut impl Effects<P>) {
         if let Some(job) = self.jobs.get_mut(number) {
-            (job.work, job.timing.since) = (Some(work), fx.monotonic());
+            job.work = Some(work);
+            job.timing.since = fx.monotonic();
             if self.workers.acquire_core(number) {
                 self.run_on_core(number, fx);
             }
@@ -101,7 +102,8 @@ impl<S: Service, T: Clone> Executor<S, T> {
         P: ServerLayer<S>,
     {
         while let Some(job) = self.jobs.get_mut(number) {
-            let (key, first_incomplete) = (job.key, job.first_incomplete);
+            let key = job.key;
+            let first_incomplete = job.first_incomplete;
             let context = JobContext {
                 number,
                 key,
@@ -149,7 +151,8 @@ impl<S: Service, T: Clone> Executor<S, T> {
                     let Some(waiter) = job.waiters.first().copied() else {
                         continue;
                     };
-                    let (call_id, attempt) = (waiter.call_id, waiter.attempt);
+                    let call_id = waiter.call_id;
+                    let attempt = waiter.attempt;
                     self.send(&waiter, Message::Chunk { call_id, attempt, key, size }, fx);
                     let Some(id) = waiter.connection else {
                         continue;
@@ -157,7 +160,8 @@ impl<S: Service, T: Clone> Executor<S, T> {
                     match self.connections.get_mut(&id) {
                         Some(inbound) if inbound.mode.is_multiplexed() => {
                             let written = self.update_stream(id, waiter.stream(), fx, |it| {
-                                (it.unread, it.message_size) = (it.unread + u64::from(size), size);
+                                it.unread = it.unread + u64::from(size);
+                                it.message_size = size;
                                 it.writers.push(number);
                             });
                             match written {

@@ -77,7 +77,8 @@ impl EffectSet {
                 let conflicts_with = last.find(|(known, _)| *known == key).map(|(_, at)| at.0);
                 let when =
                     conflicts_with.map_or_else(|| "before".into(), |at| format!("at {}ms", at.at));
-                let (node, request) = (server.named(), summary(&executed.request));
+                let node = server.named();
+                let request = summary(&executed.request);
                 let message = Description::about(
                     key,
                     format!(
@@ -156,7 +157,8 @@ mod tests {
     #[test]
     fn replay_during_recovery_is_not_a_duplicate() {
         let mut harness = Harness::new(AtMostOnceEffect::default());
-        let (one, two) = (harness.begin(0, Add(1)), harness.begin(0, Add(1)));
+        let one = harness.begin(0, Add(1));
+        let two = harness.begin(0, Add(1));
         harness.execute(2, one, Add(1), Value(1), Some(1));
         harness.execute(3, two, Add(1), Value(1), Some(1));
         harness.wait(5);
@@ -174,7 +176,8 @@ mod tests {
     #[test]
     fn ignores_reads_and_byzantine_servers() {
         let mut harness = Harness::new(AtMostOnceEffect::default());
-        let (read, add) = (harness.begin(0, Read), harness.begin(0, Add(1)));
+        let read = harness.begin(0, Read);
+        let add = harness.begin(0, Add(1));
         harness.observe(&Observation::Byzantine(NodeId(3))).unwrap();
         for effect in 1..3 {
             harness.execute(2, read, Read, Value(0), None);

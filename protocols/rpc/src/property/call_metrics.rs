@@ -108,7 +108,8 @@ mod tests {
             all
         };
         assert_eq!(values(harness.finish()), [calls(0)]);
-        let (add, read) = (harness.begin(0, Add(1)), harness.begin(0, Read));
+        let add = harness.begin(0, Add(1));
+        let read = harness.begin(0, Read);
         harness.begin(1, Read);
         harness.execute(2, add, Add(1), Value(1), Some(1));
         harness.execute(2, add, Add(1), Value(2), Some(2));
@@ -123,7 +124,8 @@ mod tests {
             value: MeasuredValue::Ratio { numerator, denominator },
         };
         let attempts = ratio("attempts", 2, 2);
-        let (success, executions) = (ratio("success_ratio", 1, 2), ratio("executions", 2, 3));
+        let success = ratio("success_ratio", 1, 2);
+        let executions = ratio("executions", 2, 3);
         let measured = vec![calls(3), attempts, success, executions];
         assert_eq!(values(harness.finish()), measured);
     }

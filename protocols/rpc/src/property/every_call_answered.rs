@@ -94,7 +94,8 @@ impl<S: Service> Property<Rpc<S>> for EveryCallAnswered<S> {
     fn finish(&mut self, end: &RunEnd) -> CheckResult {
         let held = CheckResult::held(self.ended, "call");
         self.obligations.finish(end, "call", held, |expected, call, fate| {
-            let (node, request) = (call.node.named(), summary(&call.data));
+            let node = call.node.named();
+            let request = summary(&call.data);
             match expected {
                 ExpectedEvent::Begin(..) => {
                     let fate = fate.describe("began", "never began");

@@ -79,7 +79,8 @@ impl<S: Service> ExactlyOnceEffect<S> {
                     };
                     self.applied += u64::from(is_done && took_effect);
                     if *trusted && *occurrence == Occurrence::Rewound {
-                        let (key, request) = (executed.key, summary(&executed.request));
+                        let key = executed.key;
+                        let request = summary(&executed.request);
                         let message = Description::about(
                             key,
                             format!(
@@ -122,7 +123,8 @@ impl<S: Service> Property<Rpc<S>> for ExactlyOnceEffect<S> {
                 false => "began",
             };
             let fate = fate.describe("took effect", "did not take effect");
-            let (node, request) = (call.node.named(), summary(request));
+            let node = call.node.named();
+            let request = summary(request);
             Description::about(key, format!("{node} {action} {key} {request}, which {fate}"))
         })
     }

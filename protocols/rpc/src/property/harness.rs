@@ -92,7 +92,8 @@ impl<T: Property<Rpc<Counter>>> Harness<T> {
     pub(super) fn run_many_calls(&mut self, memory_use: impl Fn(&T) -> usize) -> usize {
         use CounterReply::Value;
         use CounterRequest::{Add, Read};
-        let (mut peak, mut sum) = (0, 0);
+        let mut peak = 0;
+        let mut sum = 0;
         for round in 1..=10_000 {
             let first = self.begin(0, Add(1));
             let read = self.begin(1, Read);

@@ -76,8 +76,9 @@ impl<S: Service> HonestOutcome<S> {
         if !trusted || !self.not_executed.contains(key) {
             return Ok(());
         }
-        let (node, request, client) =
-            (server.named(), summary(&executed.request), key.client.named());
+        let node = server.named();
+        let request = summary(&executed.request);
+        let client = key.client.named();
         let message = Description::about(
             key,
             format!("{node} executed {key} {request}, which {client} had reported as not executed"),
@@ -104,7 +105,9 @@ impl<S: Service> HonestOutcome<S> {
         };
         let kind = if outcome.is_definite_failure() { "false_failure" } else { "false_success" };
         let nodes: Vec<_> = [client].into_iter().chain(server).collect();
-        let (node, outcome, request) = (client.named(), summary(outcome), summary(&call.request));
+        let node = client.named();
+        let outcome = summary(outcome);
+        let request = summary(&call.request);
         let message = Description::about(
             key,
             format!("{node} reported {outcome} for {key} {request}, but {reason}"),
@@ -184,7 +187,8 @@ mod tests {
     #[test]
     fn detects_reply_altered_in_transit() {
         let mut harness = all_checkers::<Counter>();
-        let (add, read) = (harness.begin(0, Add(1)), harness.begin(1, Read));
+        let add = harness.begin(0, Add(1));
+        let read = harness.begin(1, Read);
         harness.execute(2, read, Read, Value(0), None);
         harness.execute(2, add, Add(1), Value(1), Some(1));
         harness.succeed(add, Value(1));

@@ -87,7 +87,8 @@ mod tests {
         }
 
         fn begins(&mut self, ms: u64, node: NodeId, number: u32) {
-            let (key, request) = (key(node, number), CounterRequest::Read);
+            let key = key(node, number);
+            let request = CounterRequest::Read;
             let begun = CallEvent::Started { key, request, deadline: None };
             self.indicate(ms, node, begun);
         }

@@ -109,7 +109,8 @@ mod tests {
         let mut harness = harness();
         let add = harness.begin(0, Add(1));
         harness.succeed(add, Value(1));
-        let (add, read) = (harness.begin(0, Add(2)), harness.begin(1, Read));
+        let add = harness.begin(0, Add(2));
+        let read = harness.begin(1, Read);
         harness.end_as(add, CallOutcome::Unknown);
         assert_eq!(
             harness.try_end(read, CallOutcome::Success(Value(2))),
@@ -165,7 +166,8 @@ mod tests {
     #[test]
     fn rejected_call_has_no_effect() {
         let mut harness = harness();
-        let (refused, read) = (harness.begin(0, Add(1)), harness.begin(1, Read));
+        let refused = harness.begin(0, Add(1));
+        let read = harness.begin(1, Read);
         harness.end_as(refused, CallOutcome::Rejected);
         assert!(harness.try_end(read, CallOutcome::Success(Value(1))).is_err());
     }
@@ -211,7 +213,8 @@ mod tests {
     #[test]
     fn groups_identical_pending_calls() {
         for (rounds, is_compacted) in [(200, true), (10_000, false)] {
-            let (mut harness, mut sum) = (harness(), 0);
+            let mut harness = harness();
+            let mut sum = 0;
             for round in 0..rounds {
                 let lost = harness.begin(0, Add(1));
                 harness.end_as(lost, CallOutcome::Unknown);

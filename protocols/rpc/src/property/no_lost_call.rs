@@ -56,7 +56,8 @@ impl<S: Service> Property<Rpc<S>> for NoLostCall<S> {
         let held = CheckResult::held(self.executions, "call");
         self.calls.finish(end, "call", held, |key, call, fate| {
             let fate = fate.describe("was executed", "was not executed");
-            let (node, request) = (call.node.named(), summary(&call.data));
+            let node = call.node.named();
+            let request = summary(&call.data);
             Description::about(key, format!("{node} began {key} {request}, which {fate}"))
         })
     }

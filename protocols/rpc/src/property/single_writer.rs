@@ -55,7 +55,9 @@ impl<S: Service> Property<Rpc<S>> for SingleWriter {
         if latest <= token {
             return Ok(());
         }
-        let (node, key, request) = (server.named(), executed.key, summary(&executed.request));
+        let node = server.named();
+        let key = executed.key;
+        let request = summary(&executed.request);
         let message = Description::about(
             key,
             format!(

@@ -121,7 +121,8 @@ impl Service for KeyValue {
             KeyValueReply::Absent if is_read => 0,
             _ => return FollowUp::Done,
         };
-        let (key, value) = (key.clone(), value.clone());
+        let key = key.clone();
+        let value = value.clone();
         FollowUp::Next(KeyValueRequest::CompareAndSet { key, version, value })
     }
 }

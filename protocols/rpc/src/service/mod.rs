@@ -76,7 +76,9 @@ mod tests {
     fn compare_and_set_requires_current_version() {
         let mut state = Default::default();
         let mut apply = |request| KeyValue::apply(&mut state, &request, time_ms(0));
-        let (key, one, two) = (text("k"), text("1"), text("2"));
+        let key = text("k");
+        let one = text("1");
+        let two = text("2");
         let compare_and_set = |version, value: &Text| KeyValueRequest::CompareAndSet {
             key: key.clone(),
             version,
@@ -112,7 +114,8 @@ mod tests {
     fn bank_rejects_overdrafts_and_conserves_money() {
         let mut state = Default::default();
         let mut apply = |request| Bank::apply(&mut state, &request, time_ms(0));
-        let (ann, bob) = (text("ann"), text("bob"));
+        let ann = text("ann");
+        let bob = text("bob");
         let transfer = |from: &Text, to: &Text, amount| {
             BankRequest::Transfer(from.clone(), to.clone(), amount)
         };

@@ -613,7 +613,8 @@ fn contention(seed: u64, clients: u32, backoff: Backoff) -> (f64, f64) {
         },
         ..cluster(seed, instant_server())
     };
-    let (row, value) = (Text::from("row"), Text::from("mine"));
+    let row = Text::from("row");
+    let value = Text::from("mine");
     let update = Either::Right(KeyValueRequest::Update(row, value));
     let (calls, _) = herd.run(None, &update, false);
     // Each attempt consists of a read and a write, so half of the completed calls are writes.

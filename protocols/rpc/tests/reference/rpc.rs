@@ -73,7 +73,8 @@ pub fn deduplicate_executions<'e, Q, R>(
     h: &History,
     executions: &[Execution<'e, Q, R>],
 ) -> (Vec<Execution<'e, Q, R>>, bool) {
-    let (mut unique_executions, mut is_rewound): (Vec<Execution<Q, R>>, _) = (Vec::new(), false);
+    let mut unique_executions: Vec<Execution<Q, R>> = Vec::new();
+    let mut is_rewound = false;
     // The calls whose effects make up the shared state.
     let mut shared = BTreeMap::new();
     for x in executions {

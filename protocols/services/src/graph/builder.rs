@@ -383,7 +383,8 @@ impl<'r> Builder<'r> {
 
     /// Returns the services in an order in which each follows those that it calls, or reports a cycle.
     fn callees_first(&self) -> Option<Vec<usize>> {
-        let (count, mut order) = (self.graph.services.len(), Vec::new());
+        let count = self.graph.services.len();
+        let mut order = Vec::new();
         let unordered_callee = |caller: usize, order: &[usize]| {
             let mut callees = self.calls.range((caller, 0)..(caller + 1, 0));
             callees
@@ -429,7 +430,8 @@ impl<'r> Builder<'r> {
                 service.endpoints.clone().map(|it| (Some(it), self.graph.endpoints[it].programs));
             let pollers = service.poll.map(|(fetch, each)| (None, [Some(fetch), Some(each)]));
             for (endpoint, versions) in handlers.chain(pollers).collect::<Vec<_>>() {
-                let (mut numbers, mut total) = (BTreeMap::new(), 0_u32);
+                let mut numbers = BTreeMap::new();
+                let mut total = 0_u32;
                 for program in versions.into_iter().flatten() {
                     let mut occurrences = BTreeMap::new();
                     for instruction in &mut self.graph.programs[program].instructions {
@@ -511,7 +513,8 @@ fn with_defaults(mut policies: Vec<Policy>) -> Vec<Policy> {
     let pool = policies.iter().position(|it| matches!(it, Policy::Pool(_)));
     let index = pool.unwrap_or(policies.len());
     if !policies.iter().any(|it| matches!(it, Policy::Timeout { .. } | Policy::Deadline { .. })) {
-        let (after, then) = (DEFAULT_TIMEOUT, OnTimeout::Abandon);
+        let after = DEFAULT_TIMEOUT;
+        let then = OnTimeout::Abandon;
         policies.insert(index, Policy::Timeout { after, then });
     }
     if !policies.iter().any(|it| matches!(it, Policy::Balance { .. })) {

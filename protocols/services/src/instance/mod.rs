@@ -184,7 +184,8 @@ impl Instance {
             _ if self.lifecycle.is_down => (),
             QueueEvent::Confirmed(job) => self.executor.wake(job),
             QueueEvent::Delivered(receipt, content) => {
-                let (graph, service) = (&self.interpreter.graph, self.service());
+                let graph = &self.interpreter.graph;
+                let service = self.service();
                 let request = Request {
                     endpoint: service.name.clone(),
                     key: content.key,
@@ -218,7 +219,8 @@ impl Instance {
 
     /// Asks for the state that a restart has erased or that may have changed during it.
     fn catch_up(&self, fx: &mut impl Effects<Self>) {
-        let (service, me) = (self.service(), fx.me());
+        let service = self.service();
+        let me = fx.me();
         if service.autoscaler == Some(me) {
             return service
                 .nodes
@@ -266,7 +268,8 @@ impl Instance {
 
     /// Stops or restarts the process if its schedule or its autoscaler requires it.
     fn update_lifecycle(&mut self, fx: &mut impl Effects<Self>) {
-        let (service, me) = (self.service(), fx.me());
+        let service = self.service();
+        let me = fx.me();
         if service.autoscaler != Some(me) {
             let (lifecycle, next) =
                 service.settings.lifecycle(self.index(me), self.stops_at, elapsed(fx.now()));
@@ -311,7 +314,8 @@ impl Instance {
         connection: Option<ConnectionId>,
         fx: &mut impl Effects<Self>,
     ) {
-        let (Interpreter { graph, service, .. }, lifecycle) = (&self.interpreter, self.lifecycle);
+        let Interpreter { graph, service, .. } = &self.interpreter;
+        let lifecycle = self.lifecycle;
         let endpoints = &graph.endpoints[graph.services[*service].endpoints.clone()];
         let route = |request: &Request| {
             let endpoint = endpoints.iter().find(|it| it.name == request.endpoint);
@@ -455,7 +459,8 @@ impl Instance {
     /// Handles a timer of the autoscaler, and announces the replicas that are ready.
     fn autoscale(&mut self, timer: Timer, fx: &mut impl Effects<Self>) {
         let service = &self.interpreter.graph.services[self.interpreter.service];
-        let (before, now) = (self.autoscaler.ready, fx.monotonic());
+        let before = self.autoscaler.ready;
+        let now = fx.monotonic();
         if let (Some(settings), Timer::Autoscale) = (&service.settings.autoscale, timer) {
             self.autoscaler.decide(service, settings, now);
             fx.arm(Timer::Autoscale, settings.every);

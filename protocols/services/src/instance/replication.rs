@@ -48,7 +48,8 @@ impl Instance {
 
     /// Pushes the primary's new writes to its replicas.
     pub(super) fn push_writes(&mut self, shard: Range<u32>, fx: &mut impl Effects<Self>) {
-        let (after, latest) = (self.replication.position, self.table().latest());
+        let after = self.replication.position;
+        let latest = self.table().latest();
         if fx.me().0 != shard.start || after == latest {
             return;
         }
@@ -62,12 +63,14 @@ impl Instance {
     }
 
     fn send_rows(&self, to: NodeId, after: u64, limit: u32, fx: &mut impl Effects<Self>) {
-        let (rows, latest) = (self.table().changes(after, limit), self.table().latest());
+        let rows = self.table().changes(after, limit);
+        let latest = self.table().latest();
         send(to, Control::Replicate { after, rows, latest }, fx);
     }
 
     fn probe(&mut self, shard: Range<u32>, fx: &mut impl Effects<Self>) {
-        let (latest, applied) = (self.table().latest(), &self.replication.applied);
+        let latest = self.table().latest();
+        let applied = &self.replication.applied;
         let replicas = shard.skip(1).map(NodeId);
         let lagging: Vec<NodeId> = replicas
             .filter(|replica| applied.get(replica).copied().unwrap_or(0) < latest)
@@ -108,8 +111,9 @@ impl Instance {
                 }
             }
             Control::Replicate { after, rows, latest } if from == primary => {
-                let (is_probe, was_idle, before) =
-                    (rows.is_empty(), state.pending.is_empty(), state.position);
+                let is_probe = rows.is_empty();
+                let was_idle = state.pending.is_empty();
+                let before = state.position;
                 for (key, version) in rows {
                     if after <= before && version > state.position {
                         let due = fx.monotonic().after(fx.draw("lag", lag));
@@ -132,7 +136,8 @@ impl Instance {
 
     /// Sends the position of this read replica to its primary.
     pub(super) fn report_position(&self, primary: NodeId, fx: &mut impl Effects<Self>) {
-        let (received, applied) = (self.replication.position, self.table().latest());
+        let received = self.replication.position;
+        let applied = self.table().latest();
         send(primary, Control::Position { received, applied }, fx);
     }
 

@@ -56,7 +56,8 @@ pub(super) fn call_span(
 impl Instance {
     /// Adds the time since the previous event to the usage. Call this before an event changes the number of busy cores.
     pub(super) fn measure(&mut self, now: LocalTime) {
-        let (UsageMeter { usage, until, .. }, workers) = (&mut self.meter, &self.executor.workers);
+        let UsageMeter { usage, until, .. } = &mut self.meter;
+        let workers = &self.executor.workers;
         let elapsed = now.since(core::mem::replace(until, now));
         let add = |total: &mut SimDuration, count: u32| {
             *total = total.saturating_add(elapsed.saturating_mul(count.into()))
@@ -87,7 +88,8 @@ impl Instance {
             });
         }
         if is_busy {
-            let (previous, workers) = (self.meter.peak, &self.executor.workers);
+            let previous = self.meter.peak;
+            let workers = &self.executor.workers;
             let queue = u32::try_from(workers.waiting_count()).unwrap_or(u32::MAX);
             self.meter.peak = Peak {
                 queue: previous.queue.max(queue),
@@ -107,7 +109,8 @@ impl Instance {
     /// Reports the usage since the previous report, also to the service's autoscaler.
     pub(super) fn report_usage(&mut self, fx: &mut impl Effects<Self>) {
         self.meter.is_armed = false;
-        let (usage, service) = (core::mem::take(&mut self.meter.usage), self.service());
+        let usage = core::mem::take(&mut self.meter.usage);
+        let service = self.service();
         fx.indicate(Indication::Usage(usage));
         if let Some(autoscaler) = service.autoscaler {
             send(autoscaler, Control::Load(usage.cores), fx);
@@ -116,7 +119,8 @@ impl Instance {
 
     /// Reports the identity of the node, and its resources if it is in service.
     pub(super) fn report_capacity(&self, fx: &mut impl Effects<Self>) {
-        let (service, index) = (self.service(), self.index(fx.me()));
+        let service = self.service();
+        let index = self.index(fx.me());
         let primary = service.primary(fx.me());
         let is_serving = self.is_needed(index) && !self.lifecycle.is_down && !service.is_client();
         fx.indicate(Indication::Capacity(Capacity {

@@ -44,7 +44,8 @@ fn finished(indication: &Indication) -> Option<(IdempotencyKey, Data)> {
 /// identifies the call of a client, so no operation on a table may have it. No response precedes a write that it contains.
 pub fn is_well_formed(h: &History) -> bool {
     let events = h.all_indications::<Indication>();
-    let (begins, ends) = (select(&events, started), select(&events, finished));
+    let begins = select(&events, started);
+    let ends = select(&events, finished);
     let begin = |key| first_point(&begins, |begin| begin.value.0 == key);
     let is_written_later = |version: &Version, end: usize| {
         let write = first_point(

@@ -149,7 +149,8 @@ impl<'a> LanguageService<'a> {
 
     /// Returns the innermost bracket that is open at the end of `text`.
     fn scope<'t>(&self, text: &'t str, protocol: Option<&RegistryEntry>) -> Option<Scope<'t>> {
-        let (mut scopes, mut previous) = (Vec::<Scope<'t>>::new(), "");
+        let mut scopes = Vec::<Scope<'t>>::new();
+        let mut previous = "";
         for (token, range) in Tokens::new(text) {
             let word = &text[range.clone()];
             match (token, scopes.last_mut()) {
@@ -262,7 +263,9 @@ impl<'a> LanguageService<'a> {
 
 /// Returns the field names in the brackets that open at `start`, except for the one at `cursor`.
 fn named_arguments(text: &str, start: usize, cursor: usize) -> Vec<&str> {
-    let (mut names, mut depth, mut previous) = (Vec::new(), 0_usize, 0..0);
+    let mut names = Vec::new();
+    let mut depth = 0_usize;
+    let mut previous = 0..0;
     for (token, range) in
         Tokens::new(&text[start..]).map(|(token, it)| (token, start + it.start..start + it.end))
     {

@@ -75,8 +75,11 @@ impl AssertionParser<'_> {
             (Some(argument), Some((Token::Symbol(")"), _))) => Some(argument),
             _ => None,
         };
-        let (mut statistic, mut kind) = (None, None);
-        let (mut metric, mut range, mut next) = (word, word_range.clone(), first + 1);
+        let mut statistic = None;
+        let mut kind = None;
+        let mut metric = word;
+        let mut range = word_range.clone();
+        let mut next = first + 1;
         if is_call && by_kind {
             let Some((name, range)) = argument() else {
                 let label = format!("expected a message kind, as in `{word}(Ack)`");
@@ -88,7 +91,8 @@ impl AssertionParser<'_> {
                 self.cx.report(diagnostic);
                 return None;
             }
-            (kind, next) = (Some(name.to_owned()), first + 4);
+            kind = Some(name.to_owned());
+            next = first + 4;
         } else if is_call {
             statistic = super::parse_statistic(word);
             if statistic.is_none() {
@@ -101,7 +105,8 @@ impl AssertionParser<'_> {
                 let label = format!("expected a metric, as in `{}(METRIC)`", sanitize_input(word));
                 return self.report_invalid(&self.range_at(first + 2), label);
             };
-            ((metric, range), next) = (argument, first + 4);
+            (metric, range) = argument;
+            next = first + 4;
         }
         let Some(info) = self.vocabulary.metric(metric) else {
             return self.report_not_a_metric(metric, &range, first, next);
@@ -153,10 +158,8 @@ impl AssertionParser<'_> {
                         .report_invalid(&rest, "expected two times, as in `between 5s and 10s`");
                 };
                 let and = self.range_at(index + and);
-                let (from, to) = (
-                    self.parse_duration(rest.start..and.start)?,
-                    self.parse_duration(and.end..rest.end)?,
-                );
+                let from = self.parse_duration(rest.start..and.start)?;
+                let to = self.parse_duration(and.end..rest.end)?;
                 if from >= to {
                     return self.report_invalid(&rest, "the earlier time must come first");
                 }

@@ -189,7 +189,8 @@ impl MetricExpr {
             };
             metric_info.ok_or_else(|| format!("unknown metric `{}` ({help})", sanitize_input(name)))
         };
-        let (mut statistic, mut kind) = (None, None);
+        let mut statistic = None;
+        let mut kind = None;
         let is_labeled = metrics.iter().any(|info| info.name == text);
         let call = if is_labeled { None } else { call };
         let metric_info = match call {

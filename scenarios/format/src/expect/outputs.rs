@@ -83,8 +83,10 @@ impl<'a> OutputParser<'a> {
         if matches!(pattern, Pattern::Scalar(Value::Number(_) | Value::Bool(_))) {
             return self.report(&(start..self.offset), "this could match any field, such as a node ID; name the field, as in `(balance: 40)`, or quote a payload, as in `'40'`");
         }
-        let (mut times, mut within) = ((first == "no").then_some(0), None);
-        let (before, (count, range)) = (self.offset, self.word());
+        let mut times = (first == "no").then_some(0);
+        let mut within = None;
+        let before = self.offset;
+        let (count, range) = self.word();
         match count {
             "once" if times.is_none() => times = Some(1),
             _ if times.is_none()
@@ -135,7 +137,8 @@ impl<'a> OutputParser<'a> {
         } else if self.accept("[") {
             return self.items("]", depth).map(Pattern::Sequence);
         } else if self.accept("(") {
-            let (start, items) = (self.offset, self.items(")", depth)?);
+            let start = self.offset;
+            let items = self.items(")", depth)?;
             return match items.iter().filter(|it| matches!(it, Pattern::Field(..))).count() {
                 0 => Some(Pattern::Sequence(items)),
                 count if count == items.len() => Some(Pattern::Kind(String::new(), items)),

@@ -38,7 +38,8 @@ pub(crate) fn parse_assertion(
         let parser =
             AssertionParser { cx, raw, content, vocabulary, tokens: &[], end: content.len() };
         let mut outputs = OutputParser { assertion: &parser, offset: 0 };
-        let (kind, (text, rest)) = (outputs.parse()?, content.split_at(outputs.offset));
+        let kind = outputs.parse()?;
+        let (text, rest) = content.split_at(outputs.offset);
         let condition = match rest.trim_start().strip_prefix("where") {
             Some(condition) => {
                 Some(parser.parse_condition(content.len() - condition.len()..content.len())?)
@@ -169,7 +170,8 @@ pub(super) fn parse_node_list(
     let exists = |(_, last): &(u64, u64)| total.is_none_or(|total| *last < u64::from(total));
     let list = content[range.clone()].trim();
     let inner = list.strip_prefix('[').and_then(|it| it.strip_suffix(']'));
-    let (mut ranges, mut seen) = (Vec::new(), BTreeSet::new());
+    let mut ranges = Vec::new();
+    let mut seen = BTreeSet::new();
     let mut offset = range.start;
     for item in inner.unwrap_or(list).split(',').map(|it| it.trim().trim_matches('"')) {
         offset += content[offset..].find(item).unwrap_or(0);
@@ -201,7 +203,8 @@ pub(super) fn parse_node_list(
         ranges.clear();
     }
     ranges.sort();
-    let (mut nodes, mut next) = (Vec::new(), 0);
+    let mut nodes = Vec::new();
+    let mut next = 0;
     for (first, last) in ranges {
         let new_nodes = (next.max(first)..=last).filter_map(|node| u32::try_from(node).ok());
         let count = (last + 1).saturating_sub(next.max(first));
@@ -222,7 +225,8 @@ pub(super) fn parse_node_list(
 fn parse_permille(percent: &str) -> Option<u32> {
     let (whole, tenths) = percent.split_once('.').unwrap_or((percent, "0"));
     let tenths = if tenths.len() == 1 { tenths.parse().ok() } else { None };
-    let (whole, tenths): (u32, u32) = (whole.parse().ok()?, tenths?);
+    let whole: u32 = whole.parse().ok()?;
+    let tenths: u32 = tenths?;
     let permille = whole.checked_mul(10)?.checked_add(tenths)?;
     (1..=1_000).contains(&permille).then_some(permille)
 }

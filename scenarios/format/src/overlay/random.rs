@@ -64,7 +64,8 @@ fn pair_stubs(nodes: u32, degree: u32, key: DrawKey, attempt: u32) -> Option<UnG
         let first = sample_index(draws, 0, stubs.len());
         let other = sample_index(draws, 1, stubs.len() - 1);
         let other = other + usize::from(other >= first);
-        let (a, b) = (NodeIndex::from(stubs[first]), NodeIndex::from(stubs[other]));
+        let a = NodeIndex::from(stubs[first]);
+        let b = NodeIndex::from(stubs[other]);
         if a == b || graph.contains_edge(a, b) {
             rejections += 1;
             if rejections >= stubs.len() && !has_valid_pair(&graph, &stubs) {

@@ -57,7 +57,8 @@ pub(crate) fn is_strongly_connected(overlay: &Overlay) -> bool {
 }
 
 fn weighted<W>(overlay: &Overlay, weight: impl Fn(NodeId, NodeId) -> W) -> DiGraph<NodeId, W> {
-    let (mut graph, nodes) = (DiGraph::new(), (0..overlay.nodes()).map(NodeId));
+    let mut graph = DiGraph::new();
+    let nodes = (0..overlay.nodes()).map(NodeId);
     for node in nodes.clone() {
         graph.add_node(node);
     }

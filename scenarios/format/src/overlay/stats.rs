@@ -88,7 +88,8 @@ fn all_pairs_bfs(overlay: &Overlay) -> Distances {
     // Each pair is counted twice, once from each end.
     let mut twice_sum = 0;
     let mut visited = vec![false; nodes as usize];
-    let (mut frontier, mut next) = (Vec::new(), Vec::new());
+    let mut frontier = Vec::new();
+    let mut next = Vec::new();
     for start in (0..nodes).map(NodeId) {
         visited.fill(false);
         visited[start.index()] = true;
@@ -139,7 +140,8 @@ impl fmt::Display for Distances {
         // Round half up to hundredths in integer arithmetic, because a float could round a tie either way.
         let hundredths =
             (u128::from(self.sum) * 200 + u128::from(self.pairs)) / (2 * u128::from(self.pairs));
-        let (whole, rest) = (hundredths / 100, hundredths % 100);
+        let whole = hundredths / 100;
+        let rest = hundredths % 100;
         write!(f, ", mean distance {whole}.{rest:02}")
     }
 }

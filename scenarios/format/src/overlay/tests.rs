@@ -236,7 +236,8 @@ fn distances_agree_with_petgraph() {
     let shape = TopologySpec::SmallWorld { k: 4, p: probability("0.2") };
     let overlay = build_ok(&shape, 60, 5);
     let graph = to_petgraph(&overlay);
-    let (mut sum, mut diameter) = (0, 0);
+    let mut sum = 0;
+    let mut diameter = 0;
     for start in 0..60 {
         for distance in dijkstra(&graph, NodeIndex::new(start), None, |_| 1_u32).into_values() {
             sum += u64::from(distance);
@@ -329,7 +330,8 @@ fn a_larger_graph_contains_the_smaller_one() {
     for shape in
         [TopologySpec::ErdosRenyi { p: probability("0.2") }, TopologySpec::ScaleFree { m: 2 }]
     {
-        let (small, large) = (build_ok(&shape, 40, 9), build_ok(&shape, 50, 9));
+        let small = build_ok(&shape, 40, 9);
+        let large = build_ok(&shape, 50, 9);
         let induced_edges = large.edges().filter(|(_, high)| high.0 < 40);
         assert!(small.edges().eq(induced_edges), "{shape}");
     }
@@ -359,7 +361,8 @@ fn small_world_preserves_link_count() {
         let distances = measure(&build_ok(&shape, 1000, 1)).distances.unwrap();
         distances.sum as f64 / distances.pairs as f64
     };
-    let (before, after) = (mean_distance("0"), mean_distance("0.1"));
+    let before = mean_distance("0");
+    let after = mean_distance("0.1");
     assert!(after / before < 0.1, "rewiring changed the mean distance from {before} to {after}");
 }
 
@@ -604,7 +607,8 @@ fn generated_overlays_match_golden_digests() {
     let mut table = String::new();
     for (shape, nodes, seed) in golden_cases() {
         let overlay = build_ok(&shape, nodes, seed);
-        let (links, digest) = (overlay.edges().count(), digest(&overlay));
+        let links = overlay.edges().count();
+        let digest = digest(&overlay);
         let seed_suffix = if shape.is_random() { format!(" seed {seed}") } else { String::new() };
         table +=
             &format!("{shape}, {nodes} nodes{seed_suffix}: links {links}, digest {digest:016x}\n");
@@ -672,7 +676,8 @@ fn dot_groups_number_nodes_like_individual_edges() {
 #[test]
 #[ignore = "slow: a file of several megabytes"]
 fn long_names_are_not_processed_once_per_edge() {
-    let (long_name, count) = ("x".repeat(1 << 20), 50_000);
+    let long_name = "x".repeat(1 << 20);
+    let count = 50_000;
     let targets = concat_fragments(count, |index| format!("{index} "));
     let dot = format!("graph {{ {long_name} -- {{{targets}}} }}");
     assert_eq!(parse_edges(&dot).0.len(), count);

@@ -96,7 +96,8 @@ pub(crate) type Quantity = (f64, Option<Dimension>);
 /// as in `5ms + 3`.
 pub(crate) fn apply_operator(operator: &str, left: Quantity, right: Quantity) -> Option<Quantity> {
     use Dimension::{Rate, Size, Time};
-    let ((a, left_dimension), (b, right_dimension)) = (left, right);
+    let (a, left_dimension) = left;
+    let (b, right_dimension) = right;
     Some(match (operator, left_dimension, right_dimension) {
         ("+", ..) if left_dimension == right_dimension => (a + b, left_dimension),
         ("-", ..) if left_dimension == right_dimension => (a - b, left_dimension),

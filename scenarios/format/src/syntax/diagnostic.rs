@@ -64,7 +64,9 @@ impl Diagnostic {
     /// Creates an error with no label, help or notes.
     #[must_use]
     pub fn error(code: Code, span: SourceSpan, title: impl Into<String>) -> Diagnostic {
-        let (label, secondary_labels, notes) = (String::new(), Vec::new(), Vec::new());
+        let label = String::new();
+        let secondary_labels = Vec::new();
+        let notes = Vec::new();
         Diagnostic {
             severity: Severity::Error,
             code,

@@ -210,7 +210,8 @@ impl<'p> Parser<'p> {
         let mut is_negated = false;
         let mut last = None;
         while let Some((_, range)) = self.accept(&["not"]) {
-            (is_negated, last) = (!is_negated, Some(range));
+            is_negated = !is_negated;
+            last = Some(range);
         }
         let value = self.parse_comparison()?;
         match last {
@@ -242,8 +243,8 @@ impl<'p> Parser<'p> {
             "==" => equal,
             "!=" => !equal,
             _ => {
-                let ((a, _), (b, _)) =
-                    (self.expect_quantity(&left, &range)?, self.expect_quantity(&right, &range)?);
+                let (a, _) = self.expect_quantity(&left, &range)?;
+                let (b, _) = self.expect_quantity(&right, &range)?;
                 match operator {
                     "<" => a < b,
                     "<=" => a <= b,
@@ -276,7 +277,8 @@ impl<'p> Parser<'p> {
         let mut minus = None;
         let mut negative = false;
         while let Some((_, range)) = self.accept(&["-"]) {
-            (negative, minus) = (!negative, Some(range));
+            negative = !negative;
+            minus = Some(range);
         }
         let value = self.parse_power()?;
         match minus {
@@ -407,7 +409,8 @@ impl<'p> Parser<'p> {
         right: &Value,
         range: Range<usize>,
     ) -> EvalResult {
-        let (a, b) = (self.expect_quantity(left, &range)?, self.expect_quantity(right, &range)?);
+        let a = self.expect_quantity(left, &range)?;
+        let b = self.expect_quantity(right, &range)?;
         if self.skip_depth > 0 {
             return Ok(Value::Number(0.0));
         }

@@ -37,7 +37,8 @@ pub(super) fn to_plain_ron(
     let tokens = Vec::from_iter(Tokens::new(text));
     let word = |index: usize| tokens.get(index).map_or("", |(_, range)| &text[range.clone()]);
     let error = |range, title: &str| Diagnostic::error(Code::S003, to_span(range), title);
-    let (mut plain, mut open) = (text.to_owned(), Vec::<Bracket>::new());
+    let mut plain = text.to_owned();
+    let mut open = Vec::<Bracket>::new();
     let mut fill = |range: Range<usize>, with: &str| {
         plain.replace_range(range.clone(), &with.repeat(range.len()))
     };

@@ -43,8 +43,8 @@ pub(crate) fn directory(base: &Path) -> Leaf<FileReference> {
         digest: 0,
         is_own: false,
     };
-    let (default, ron) =
-        (reference(".".to_owned()), |it: &FileReference| RonValue::File(it.clone()));
+    let default = reference(".".to_owned());
+    let ron = |it: &FileReference| RonValue::File(it.clone());
     Leaf::new("string", default.clone(), ron, move |field, raw| {
         field.read_string(raw).map(&reference)
     })
@@ -53,7 +53,8 @@ pub(crate) fn directory(base: &Path) -> Leaf<FileReference> {
 
 /// Reads a built-in file or a file relative to the scenario. Reports an error and returns `None` on failure.
 fn read(field: FieldContext<'_, '_>, source_path: String) -> Option<LoadedFile> {
-    let (sources, path) = (field.parent.cx.sources, field.parent.cx.directory().join(&source_path));
+    let sources = field.parent.cx.sources;
+    let path = field.parent.cx.directory().join(&source_path);
     // A built-in scenario refers to a built-in file by a relative path, whereas other scenarios use the file's full
     // name. Try both.
     let find_builtin = || {

@@ -524,7 +524,8 @@ impl<F: Form> Form for Map<F> {
             self.0.read(field, node);
             return None;
         }
-        let (mut values, mut rons) = (Vec::new(), Vec::new());
+        let mut values = Vec::new();
+        let mut rons = Vec::new();
         for (key, span, item) in field.parent.named_items(field.name, node) {
             let (value, ron) = match self.0.read(field, item) {
                 Some((value, ron)) => (value, Some(ron)),

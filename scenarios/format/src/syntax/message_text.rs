@@ -13,7 +13,8 @@ pub(crate) fn synonym(
 ) -> Option<(&'static str, Option<&'static str>)> {
     SYNONYMS.lines().find_map(|line| {
         let mut parts = line.splitn(3, ' ');
-        let (guess, keyword) = (parts.next()?, parts.next()?);
+        let guess = parts.next()?;
+        let keyword = parts.next()?;
         (guess == name && candidates.contains(&keyword)).then(|| (keyword, parts.next()))
     })
 }

@@ -80,8 +80,8 @@ fn diagnose_syntax_error(
     }
     match (bracket_check, &error.code) {
         (Err(BracketError::Mismatched(open, close)), _) => {
-            let (opening_bracket, expected) =
-                (&text[open.clone()], char::from(closing_bracket(text.as_bytes()[open.start])));
+            let opening_bracket = &text[open.clone()];
+            let expected = char::from(closing_bracket(text.as_bytes()[open.start]));
             let title = format!(
                 "mismatched brackets: `{opening_bracket}` is closed by `{}`",
                 &text[close.clone()]

@@ -75,7 +75,8 @@ impl FromStr for Rate {
         let end = text
             .find(|c: char| !(c.is_ascii_digit() || c == '.' || c == '_'))
             .unwrap_or(text.len());
-        let (number, unit) = (text[..end].replace('_', ""), text[end..].trim_start());
+        let number = text[..end].replace('_', "");
+        let unit = text[end..].trim_start();
         let (integer_part, fraction) = number.split_once('.').unwrap_or((&number, ""));
         let is_digits = |text: &str| text.bytes().all(|byte| byte.is_ascii_digit());
         if integer_part.is_empty()

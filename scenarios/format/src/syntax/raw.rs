@@ -189,8 +189,11 @@ impl<'s> RawRon<'s> {
     /// Splits the bracketed content at commas, and each item at its colon.
     fn parse_children(self, name: &'s str) -> ShallowValue<'s> {
         let is_map = self.text.starts_with('{');
-        let (mut items, mut entries) = (Vec::new(), Vec::new());
-        let (mut depth, mut key, mut value) = (0_usize, None, None::<Range<usize>>);
+        let mut items = Vec::new();
+        let mut entries = Vec::new();
+        let mut depth = 0_usize;
+        let mut key = None;
+        let mut value = None::<Range<usize>>;
         let part = |range: Range<usize>| self.subvalue(&self.text[range]);
         for (token, range) in Tokens::new(self.text) {
             match (depth, token) {

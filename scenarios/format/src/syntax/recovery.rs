@@ -16,8 +16,9 @@ pub(crate) fn complete(
     mut diagnostics: Vec<Diagnostic>,
     read: impl Fn(&Sources) -> Vec<Diagnostic>,
 ) -> Vec<Diagnostic> {
-    let (mut fixed, mut history, mut text) =
-        (Vec::new(), Vec::<Edits>::new(), sources.text(file).to_owned());
+    let mut fixed = Vec::new();
+    let mut history = Vec::<Edits>::new();
+    let mut text = sources.text(file).to_owned();
     for _ in 0..ROUNDS_MAX {
         let mut edits = Edits::new();
         for diagnostic in

@@ -76,8 +76,9 @@ pub fn render_diagnostic(
 pub fn render_diagnostic_line(sources: &Sources, diagnostic: &Diagnostic) -> String {
     let (line, column) = sources.position(diagnostic.span);
     let name = sanitize_message(sources.name(diagnostic.span.source));
-    let (severity, code, title) =
-        (diagnostic.severity.name(), diagnostic.code, sanitize_message(&diagnostic.title));
+    let severity = diagnostic.severity.name();
+    let code = diagnostic.code;
+    let title = sanitize_message(&diagnostic.title);
     let help = diagnostic
         .help
         .as_ref()
@@ -179,10 +180,8 @@ fn patched_snippet<'a>(
 ) -> Option<Snippet<'a, Patch<'a>>> {
     let text = sources.text(source);
     let is_multiline = |range: &Range<usize>| text.get(range.clone()).unwrap_or("").contains('\n');
-    let (first, last) = (
-        edits.iter().map(|(range, _)| range.start).min()?,
-        edits.iter().map(|(range, _)| range.end).max()?,
-    );
+    let first = edits.iter().map(|(range, _)| range.start).min()?;
+    let last = edits.iter().map(|(range, _)| range.end).max()?;
     // A patch that spans many lines is too long to be useful.
     let span = text.get(first..last).unwrap_or("").matches('\n').count();
     if span > SNIPPET_DISTANCE_MAX || edits.iter().any(|(range, _)| is_multiline(range)) {
@@ -247,7 +246,8 @@ impl Excerpt {
             .map(|range| range.start)
             .filter(|position| (start..=start + line.len()).contains(position))
             .min();
-        let (mut from, mut to) = (0, line.len());
+        let mut from = 0;
+        let mut to = line.len();
         if line.len() > LINE_MAX {
             from =
                 boundary(first.map_or(0, |position| position - start).saturating_sub(LINE_MAX / 3));

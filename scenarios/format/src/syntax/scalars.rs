@@ -82,7 +82,8 @@ pub fn signed_integer(range: RangeInclusive<i32>) -> Leaf<i32> {
 /// Returns a form for a floating-point number in a range.
 #[must_use]
 pub fn number(range: RangeInclusive<f64>) -> Leaf<f64> {
-    let (min, max) = (format_number(*range.start()), format_number(*range.end()));
+    let min = format_number(*range.start());
+    let max = format_number(*range.end());
     let limits = format!("{min} to {max}");
     let kind = format!("number, {limits}");
     let ron = |value: &f64| RonValue::Leaf(format_number(*value));
@@ -218,7 +219,8 @@ pub(crate) fn choice<T: Copy + PartialEq + 'static>(
 ) -> Leaf<T> {
     let (names, values): (Vec<String>, Vec<T>) = values.into_iter().unzip();
     let options = names.clone();
-    let (first, all) = (values[0], (names.clone(), values.clone()));
+    let first = values[0];
+    let all = (names.clone(), values.clone());
     let ron = move |value: &T| {
         let position = all.1.iter().position(|known| known == value);
         RonValue::Leaf(all.0[position.unwrap_or(0)].clone())
@@ -492,7 +494,8 @@ mod tests {
         let mut sources = Sources::new();
         let source = sources.add("", text);
         let cx = Context::new(&sources, source, false);
-        let (start, end) = (0, text.len());
+        let start = 0;
+        let end = text.len();
         let span = SourceSpan { source, start, end };
         let raw = RawRon { text, span, origin: Origin::Source };
         let mut fields = Fields::open_top_level(&cx, Node::from_raw(raw), span, "Test");

@@ -71,7 +71,8 @@ impl Sources {
         trust: Trust,
     ) -> SourceId {
         let id = SourceId(u32::try_from(self.texts.len()).unwrap_or(u32::MAX));
-        let (name, text) = (name.into(), normalize_newlines(text.into()));
+        let name = name.into();
+        let text = normalize_newlines(text.into());
         self.texts.push(Arc::new(Source { name, text, trust }));
         id
     }
@@ -113,7 +114,8 @@ impl Sources {
     /// Returns a span that covers a whole source.
     #[must_use]
     pub fn full_span(&self, source: SourceId) -> SourceSpan {
-        let (start, end) = (0, self.text(source).len());
+        let start = 0;
+        let end = self.text(source).len();
         SourceSpan { source, start, end }
     }
 

@@ -132,7 +132,8 @@ impl Iterator for Tokens<'_> {
 /// Returns the length of the word at the start of `rest`, which is at least one character. A word ends at whitespace, a
 /// bracket, a comma, a colon, a quote or a comment.
 fn word_len(rest: &str) -> usize {
-    let (bytes, mut end) = (rest.as_bytes(), 1);
+    let bytes = rest.as_bytes();
+    let mut end = 1;
     while end < bytes.len() {
         match bytes[end] {
             b' ' | b'\t'..=b'\r' | b',' | b':' | b'"' | b'\'' => break,

@@ -16,7 +16,8 @@ fn parses_first_example() {
         scenario.params,
         [("n".to_owned(), "5".to_owned()), ("k".to_owned(), "2".to_owned())]
     );
-    let (min, max) = (SimDuration::from_millis(1), SimDuration::from_millis(5));
+    let min = SimDuration::from_millis(1);
+    let max = SimDuration::from_millis(5);
     assert_eq!(scenario.network.latency, Delay::Uniform { min, max });
     assert_eq!(scenario.links, LinkSpec::Assumed(AssumedGuarantee::Reliable));
     assert_eq!(
@@ -87,7 +88,8 @@ fn command_line_overrides_take_precedence() {
     let scenario = fixture.scenario();
     assert_eq!((scenario.nodes, scenario.seed), (7, u64::MAX));
     assert_eq!(scenario.params[1].1, "3");
-    let (median, p99) = (SimDuration::from_millis(20), SimDuration::from_millis(90));
+    let median = SimDuration::from_millis(20);
+    let p99 = SimDuration::from_millis(90);
     assert_eq!(
         scenario.network.latency,
         Delay::LogNormal { median, p99, min: SimDuration::ZERO, max: None }
@@ -236,7 +238,9 @@ fn workload_repeats_at_fixed_or_random_intervals() {
     let text = r#"(every: "5ms", until: "1s", node: 0, do: Multicast("x"))"#;
     assert_eq!(period.text, text);
     let random = schedule("every: Exponential(mean: \"lag\"), at: \"1s\", count: 1_000_000");
-    let (mean, min, max) = (ms(5), SimDuration::ZERO, None);
+    let mean = ms(5);
+    let min = SimDuration::ZERO;
+    let max = None;
     let repeated = RequestSchedule::Repeated {
         every: RequestInterval::Random(Delay::Exponential { mean, min, max }),
         ramp: None,

@@ -122,7 +122,8 @@ impl CauseSearch<'_, '_> {
 
     /// Replaces whole faults with a minimal set of their occurrences.
     fn narrow_down(&mut self, faults: &[Cause]) -> Option<Vec<Cause>> {
-        let (scenario, mut messages) = (self.trials.scenario, Vec::new());
+        let scenario = self.trials.scenario;
+        let mut messages = Vec::new();
         if faults.iter().any(|it| it.fault as usize >= scenario.faults.len()) {
             let rerun = self.budget.spend(scenario, |limit| {
                 let variation = Variation {
@@ -168,7 +169,8 @@ fn minimize<T: Clone>(
 ) -> Option<()> {
     let mut size = items.len();
     while !items.is_empty() {
-        let (before, mut end) = (items.len(), items.len());
+        let before = items.len();
+        let mut end = items.len();
         while end > 0 {
             let start = end.saturating_sub(size);
             let rest = [&items[..start], &items[end..]].concat();

@@ -40,7 +40,8 @@ pub(super) fn finish_operations(
     engine.continue_after_stop(
         outcome.events.saturating_mul(EVENTS_FACTOR).max(EVENTS_MIN).min(scenario.stop.events),
     );
-    let (mut wait, mut can_continue) = (FIRST_WAIT, true);
+    let mut wait = FIRST_WAIT;
+    let mut can_continue = true;
     while can_continue && is_awaited(&tables) {
         let advance = |engine: &mut AnyEngine<'_>| {
             (engine.run_until(after_stop.after(wait)), engine.measurements())
@@ -50,7 +51,8 @@ pub(super) fn finish_operations(
         };
         tables = split_tables(measurements).1;
         tables.iter_mut().for_each(|(_, windows)| windows.retain(|it| it.0 < after_stop));
-        (wait, can_continue) = (wait.saturating_mul(2), is_running);
+        wait = wait.saturating_mul(2);
+        can_continue = is_running;
     }
     for (count, later) in outcome.faults.iter_mut().zip(engine.fault_counts()) {
         count.fired_after_stop = count.fired == 0 && later.fired > 0;

@@ -54,7 +54,8 @@ impl LiveRun {
             let history = SharedHistory::default();
             let mut engine =
                 build_engine(scenario, &Variation::default().unchecked(), |experiment| {
-                    (experiment.history, experiment.terminal) = (Some(history.clone()), terminal);
+                    experiment.history = Some(history.clone());
+                    experiment.terminal = terminal;
                     // The driver can still wake an idle system.
                     experiment.setup.limits.stop_when_quiescent = false;
                 });
@@ -63,7 +64,8 @@ impl LiveRun {
             let mut jobs =
                 Vec::from_iter(scenario.workload.iter().cloned().zip(plan::workload(scenario)));
             jobs.sort_by_key(|(_, it)| it.job.at);
-            let (now, limit) = (SimTime::ZERO, SimTime::ZERO.after(scenario.stop.at));
+            let now = SimTime::ZERO;
+            let limit = SimTime::ZERO.after(scenario.stop.at);
             let mut run = LiveRun {
                 engine,
                 history,
@@ -170,7 +172,8 @@ impl LiveRun {
 
     /// Schedules the only workload entry of `entry`, and returns its encoded request. Fails with the reason if the recording would differ, or if no node gets the request.
     pub fn add_request(&mut self, entry: &Scenario) -> Result<Vec<u8>, &'static str> {
-        let (scope, written) = (entry.protocol.entry.payload_scope, &entry.workload[0]);
+        let scope = entry.protocol.entry.payload_scope;
+        let written = &entry.workload[0];
         let mut new =
             plan::scheduled_jobs(entry).next().expect("the scenario should have an entry");
         if new.job.nodes.is_empty() {

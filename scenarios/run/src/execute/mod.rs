@@ -170,10 +170,11 @@ pub(super) fn observe<T: Send>(
     probe: impl FnOnce(&mut Observations) -> T + Send,
 ) -> T {
     isolated(scenario, || {
-        let (history, run_end) = (SharedHistory::default(), Rc::default());
+        let history = SharedHistory::default();
+        let run_end = Rc::default();
         let engine = build_engine(scenario, variation, |experiment| {
-            (experiment.history, experiment.recorded_end) =
-                (Some(history.clone()), Rc::clone(&run_end));
+            experiment.history = Some(history.clone());
+            experiment.recorded_end = Rc::clone(&run_end);
         });
         probe(&mut Observations {
             engine,
@@ -232,7 +233,8 @@ pub fn real_time_engine(
 ) -> Box<AnyEngine<'static>> {
     // The keys of the link layer need not be secret, because the transport authenticates the sender of every message.
     let mut engine = build_engine(scenario, &Variation::default(), |experiment| {
-        (experiment.instance, experiment.history) = (Some(instance), history);
+        experiment.instance = Some(instance);
+        experiment.history = history;
         experiment.setup.limits.horizon = SimDuration::ZERO;
     });
     // Record everything, because a real-time run cannot be repeated to explain a failure.
@@ -315,7 +317,8 @@ impl Executor {
         if scenario.protocol.hosting.interposer.is_some() {
             return execute(scenario, variation, probes);
         }
-        let (faults, _names) = (plan::plan_faults(scenario), scenario.names.enter());
+        let faults = plan::plan_faults(scenario);
+        let _names = scenario.names.enter();
         let roles = Roles {
             byzantine: faults.behaviors,
             job_nodes: plan::scheduled_jobs(scenario).map(|it| it.job.nodes).collect(),
@@ -412,7 +415,8 @@ fn simulate<'s>(
     let result = catch_panic(engine, |engine| {
         sampler.start_windows(engine);
         if let Some(inspector) = probes.inspector {
-            let (mut target, mut is_running) = (0, true);
+            let mut target = 0;
+            let mut is_running = true;
             while is_running {
                 is_running = sampler.run_to(engine, target);
                 target = inspector.inspect(engine, history.take());

@@ -40,8 +40,8 @@ impl MetricSampler {
     pub(super) fn new(scenario: &Scenario, periodic: bool) -> MetricSampler {
         let enabled = scenario.expect.iter().filter(|one| one.is_enabled());
         // Memory usage is measured only when a snapshot is taken.
-        let (mut required_times, mut is_periodic) =
-            (Vec::new(), periodic || scenario.uses_metric(MEMORY.name));
+        let mut required_times = Vec::new();
+        let mut is_periodic = periodic || scenario.uses_metric(MEMORY.name);
         for assertion in enabled {
             match &assertion.kind {
                 AssertionKind::Metric { window, .. } => {
@@ -191,7 +191,8 @@ impl TimeSeries {
             let found = self.snapshots.iter().position(|(taken_at, _)| *taken_at >= at);
             found.unwrap_or(last)
         };
-        let (from, to) = (from.map(index), to.map_or(last, index));
+        let from = from.map(index);
+        let to = to.map_or(last, index);
         let mut values = self.snapshots[to].1.clone();
         let first = from.map_or(0, |from| from + 1);
         for (_, earlier) in self.snapshots[first.min(to)..to].iter().rev() {

@@ -114,12 +114,14 @@ impl Variation {
         match self.network {
             NetworkVariation::Configured | NetworkVariation::UnitLatency => (),
             NetworkVariation::FixedLatency(latency) => {
-                (setup.network.distances, setup.network.router) = (Distances::None, None);
+                setup.network.distances = Distances::None;
+                setup.network.router = None;
                 channels(setup).for_each(|it| it.latency = plan::sampler(&Delay::Fixed(latency)));
             }
             NetworkVariation::UnlimitedBandwidth => {
                 channels(setup).for_each(|it| it.bandwidth = None);
-                (setup.network.uplink, setup.network.downlink) = (None, None);
+                setup.network.uplink = None;
+                setup.network.downlink = None;
             }
         }
         let skipped =

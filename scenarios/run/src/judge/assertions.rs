@@ -106,7 +106,8 @@ fn check_recovery(
     let mut declared = scenario.protocol.entry.metrics.iter();
     let backlog = declared.find_map(|it| Some((it.name, it.completions?)));
     let mut last_unhealthy = None;
-    let (mut has_sample, mut last_checked) = (false, repair.at);
+    let mut has_sample = false;
+    let mut last_checked = repair.at;
     let length = SimDuration::from_nanos(within.as_nanos() / 10);
     for (at, metrics) in time_series.windows(repair.at, length) {
         let count = |name| metrics.get(name).map(MetricValue::to_f64);
@@ -120,9 +121,11 @@ fn check_recovery(
             };
         // The last window may be too short for anything to complete.
         if is_stalled && metrics.virtual_time_ns >= length.as_nanos() {
-            (last_unhealthy, last_checked) = (Some(at), at);
+            last_unhealthy = Some(at);
+            last_checked = at;
         } else if let Some(value) = value {
-            (has_sample, last_checked) = (true, at);
+            has_sample = true;
+            last_checked = at;
             if !is_within_bound(value) {
                 last_unhealthy = Some(at);
             }
@@ -201,7 +204,8 @@ fn check_property(
 ) -> AssertionResult {
     let mut result = empty_result(assertion, name);
     if let Some(info) = scenario.protocol.entry.property(name) {
-        (result.label, result.definition) = (info.number, info.description);
+        result.label = info.number;
+        result.definition = info.description;
     }
     result.expects_violation = scenario.expect_violation.iter().any(|expected| expected == name);
     let Some(verdict) = verdict else {
@@ -298,8 +302,9 @@ fn check_sometimes(
     (result.status, result.detail) =
         match (outcome.marks.get(goal), verdict.map(|verdict| &verdict.result)) {
             (Some(mark), _) => {
-                let (at, node, event) =
-                    (format_instant(mark.first.at), mark.node.named(), mark.first.event);
+                let at = format_instant(mark.first.at);
+                let node = mark.node.named();
+                let event = mark.first.event;
                 (AssertionStatus::Held, format!("first occurred at {at} on {node} (event {event})"))
             }
             (None, Some(property::CheckResult::Held(detail))) => {

@@ -101,7 +101,8 @@ fn why_outside_model(
     if !Policy::of(scenario).has_state_machines && scenario.stated_fault_model.is_none() {
         return None;
     }
-    let (model, counters) = (scenario.fault_model(), &outcome.counters);
+    let model = scenario.fault_model();
+    let counters = &outcome.counters;
     let restart = |loses_storage: bool| match model {
         FaultModel::CrashStop => {
             Some("its fault model is crash-stop, in which a node never restarts")

@@ -141,7 +141,9 @@ fn count_outages(
     outcome: &SimOutcome,
     faulty: &BTreeSet<NodeId>,
 ) -> (usize, Vec<u32>) {
-    let (mut most, mut excess, mut open) = (0, Vec::new(), Vec::<&Outage>::new());
+    let mut most = 0;
+    let mut excess = Vec::new();
+    let mut open = Vec::<&Outage>::new();
     let misbehaving = faulty.iter().filter(|it| !outcome.crashed_nodes.contains_key(it));
     for outage in &outcome.outages {
         open.retain(|it| it.end.is_none_or(|end| end > outage.start));

@@ -51,7 +51,8 @@ struct FaultPlanner<'a> {
 
 impl<'a> FaultPlanner<'a> {
     fn new(scenario: &'a Scenario, index: usize) -> Self {
-        let (fault, number) = (&scenario.faults[index], to_u32(index));
+        let fault = &scenario.faults[index];
+        let number = to_u32(index);
         FaultPlanner { scenario, fault, number, key: OnceCell::new() }
     }
 
@@ -61,7 +62,8 @@ impl<'a> FaultPlanner<'a> {
     }
 
     fn with_sampled_nodes(&self) -> FaultKind {
-        let (mut kind, mut position) = (self.fault.kind.clone(), 0);
+        let mut kind = self.fault.kind.clone();
+        let mut position = 0;
         kind.retain_nodes(&mut |_, set| {
             if set.is_random() {
                 let draws = || self.draws(Purpose::Selection, position);
@@ -84,7 +86,8 @@ impl<'a> FaultPlanner<'a> {
     }
 
     fn plan(&self, all: &mut PlannedFaults) {
-        let (list, nodes) = (&mut all.list, self.scenario.nodes);
+        let list = &mut all.list;
+        let nodes = self.scenario.nodes;
         let bit_set = |set| -> NodeBitSet { self.resolve(set).into_iter().collect() };
         match &self.with_sampled_nodes() {
             FaultKind::Crash { node, disk, loses } => {
@@ -256,7 +259,8 @@ impl<'a> FaultPlanner<'a> {
     }
 
     fn add_partition(&self, partition: NetworkPartition, list: &mut Vec<sim::Fault>) {
-        let (mut flap, mut duration) = (None, self.fault.end);
+        let mut flap = None;
+        let mut duration = self.fault.end;
         if let (Some(Repetition { every, until, count }), FaultDuration::For(down)) =
             (self.fault.repetition, duration)
         {
@@ -296,7 +300,8 @@ impl<'a> FaultPlanner<'a> {
 
     /// Adds a fault. A repeating fault is added once per period.
     fn add(&self, trigger: sim::Trigger, action: Action, list: &mut Vec<sim::Fault>) {
-        let (number, end) = (self.number, self.fault.end);
+        let number = self.number;
+        let end = self.fault.end;
         let Some(Repetition { every, until, count }) = self.fault.repetition else {
             return list.push(sim::Fault { number, trigger, action, duration: end });
         };
@@ -334,11 +339,13 @@ impl<'a> FaultPlanner<'a> {
     /// Adds the events in which one node leaves and rejoins under churn. Each node's draws are independent of the other
     /// nodes.
     fn add_churn(&self, node: NodeId, list: &mut Vec<sim::Fault>) {
-        let (from, until) = (self.fault.earliest_start(), self.fault.fixed_end());
+        let from = self.fault.earliest_start();
+        let until = self.fault.fixed_end();
         let FaultKind::Churn { session_length, downtime, crashes, .. } = &self.fault.kind else {
             return;
         };
-        let (session_length, downtime) = (sampler(session_length), sampler(downtime));
+        let session_length = sampler(session_length);
+        let downtime = sampler(downtime);
         let stop = self.scenario.stop.at;
         let end = until.unwrap_or(SimDuration::MAX).min(self.scenario.horizon());
         let draws = |cycle: u64| self.draws(Purpose::Fault, u64::from(node.0) | cycle << 32);
@@ -484,8 +491,11 @@ pub(crate) struct FaultWording {
 impl FaultWording {
     pub(crate) fn of(kind: &FaultKind) -> FaultWording {
         let name = kind.display_name();
-        let (mut action, mut end, mut repair) = (name.clone(), "until", None);
-        let (mut stop_reason, mut clock_change) = (None, None);
+        let mut action = name.clone();
+        let mut end = "until";
+        let mut repair = None;
+        let mut stop_reason = None;
+        let mut clock_change = None;
         match kind {
             FaultKind::Crash { .. } | FaultKind::Kill { .. } => {
                 (end, repair) = ("restarted at", Some("the last restart"))
@@ -546,7 +556,8 @@ impl FaultWording {
             }
             FaultKind::OneWay { .. } => {
                 action = "one-way partition".to_owned();
-                (end, repair) = ("healed at", Some("the partition healed"));
+                end = "healed at";
+                repair = Some("the partition healed");
             }
             FaultKind::Partition { .. }
             | FaultKind::Bridge { .. }

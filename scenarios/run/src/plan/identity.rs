@@ -85,7 +85,8 @@ fn job_identity(scenario: &Scenario, job: &WorkloadEntry) -> Option<DrawIdentity
 /// Returns the stream of the fault at `index`.
 pub(super) fn fault_stream(scenario: &Scenario, index: usize) -> Stream {
     let identity = |fault: &FaultSpec| {
-        let (kind, sets) = (fault.kind.name(), fault.kind.node_sets());
+        let kind = fault.kind.name();
+        let sets = fault.kind.node_sets();
         // The groups of a partition have no order, and are the only sets that share a field.
         let targets = sets.iter().take_while(|(field, _)| *field == sets[0].0);
         let node =

@@ -197,7 +197,8 @@ fn all_faults(scenario: &Scenario) -> impl Iterator<Item = Option<FaultReport>> 
 
 /// Returns the description of a fault, with the names of its nodes. Those of `scenario.faults` are costly, so reports start without them.
 pub(super) fn describe_fault(scenario: &Scenario, report: &FaultReport) -> String {
-    let (index, _names) = (report.number as usize, scenario.names.enter());
+    let index = report.number as usize;
+    let _names = scenario.names.enter();
     let listed = scenario
         .faults
         .get(index)

@@ -74,7 +74,8 @@ pub(super) fn network(scenario: &Scenario, latency: LatencyMode) -> sim::Network
         };
         // Streams 0 and 1 are used by faults and jobs.
         let [from, to] = link_ends(scenario, between);
-        let (from, to) = (set(from, 2), set(to, 3));
+        let from = set(from, 2);
+        let to = set(to, 3);
         let model = model(&channel(scenario, index), first_fault_number);
         if between.is_bidirectional {
             network.overrides.push(sim::ChannelOverride {

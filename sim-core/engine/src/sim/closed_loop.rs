@@ -67,7 +67,8 @@ impl ClosedLoops {
         if self.groups.contains_key(&(node, job)) {
             let duration = now.since(since);
             let (count, total) = self.waits.entry(duration.as_nanos().max(1).ilog2()).or_default();
-            (*count, *total) = (*count + 1, total.saturating_add(duration.as_nanos()));
+            *count = *count + 1;
+            *total = total.saturating_add(duration.as_nanos());
             self.longest_wait =
                 self.longest_wait.max(Some(BlockedClient { duration, since, node }));
         }
@@ -89,9 +90,11 @@ impl ClosedLoops {
         now: SimTime,
         is_up: impl Fn(NodeId) -> bool,
     ) -> Option<BlockedClient> {
-        let (mut all, mut seen) = (self.clone(), 0);
+        let mut all = self.clone();
+        let mut seen = 0;
         all.end_waits(now, is_up);
-        let (longest, count) = (all.longest_wait?, self.waits.values().map(|it| it.0).sum::<u64>());
+        let longest = all.longest_wait?;
+        let count = self.waits.values().map(|it| it.0).sum::<u64>();
         let median = self.waits.iter().find(|(_, it)| {
             seen += it.0;
             2 * seen >= count

@@ -137,7 +137,9 @@ impl HandlerContext {
     #[inline]
     pub fn set_node_and_clock(&mut self, node: NodeId, now: SimTime) {
         let local = LocalTime::from_nanos(i64::try_from(now.as_nanos()).unwrap_or(i64::MAX));
-        (self.env.me, self.env.now, self.env.monotonic) = (node, local, local);
+        self.env.me = node;
+        self.env.now = local;
+        self.env.monotonic = local;
     }
 }
 

@@ -384,7 +384,8 @@ impl AnyEngine<'_> {
     /// Checks the invariants against the node states after an event at `node`.
     #[cold]
     pub(super) fn check_invariants(&mut self, node: NodeId, event: u64) {
-        let (moment, processes) = (self.moment(event), &self.processes);
+        let moment = self.moment(event);
+        let processes = &self.processes;
         self.cluster.check_invariants(moment, node, &|node| processes.is_up(node));
     }
 }

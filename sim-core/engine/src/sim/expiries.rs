@@ -54,7 +54,8 @@ mod tests {
 
     #[test]
     fn full_name_selects_a_single_timer() {
-        let (mut expiries, at) = (ScriptedTimers::default(), SimDuration::from_millis(5));
+        let mut expiries = ScriptedTimers::default();
+        let at = SimDuration::from_millis(5);
         expiries.add(NodeId(1), "call 3".to_owned(), at);
         let next = |name| expiries.next_expiry(NodeId(1), name, SimTime::ZERO);
         assert_eq!([next("call 3"), next("call 4")], [Some(SimTime::ZERO.after(at)), None]);

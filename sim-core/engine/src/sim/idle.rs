@@ -20,6 +20,7 @@ impl IdlePeriod {
     /// Extends the idle period over the events from `from_event` to `to_event`, which involved no node activity.
     /// `previous_time` is the time of `from_event`.
     pub(super) const fn extend(&mut self, previous_time: SimTime, from_event: u64, to_event: u64) {
-        (self.since, self.last_event) = (self.since(previous_time, from_event), to_event);
+        self.since = self.since(previous_time, from_event);
+        self.last_event = to_event;
     }
 }

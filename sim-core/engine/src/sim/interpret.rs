@@ -250,7 +250,8 @@ impl AnyEngine<'_> {
             }
         };
         let armed = ArmedTimer { hash, cause: event, depth: cause.depth };
-        let (cluster, nodes) = (&self.cluster, self.processes.len());
+        let cluster = &self.cluster;
+        let nodes = self.processes.len();
         let is_same_timer = |other| cluster.is_same_timer(slot, other);
         self.timers.arm((node, nodes), slot, armed, is_same_timer);
         // A timer that never fires is queued as well, because the queue entry keeps its slot allocated.

@@ -321,7 +321,8 @@ fn recovery_time<P: Port>(property: &dyn Property<P>, end: &RunEnd) -> Option<Si
         });
         matches!(result, CheckResult::Held(_))
     };
-    let (mut low, mut high) = (0, end.within.as_nanos().div_ceil(1_000));
+    let mut low = 0;
+    let mut high = end.within.as_nanos().div_ceil(1_000);
     while low < high {
         let middle = low.midpoint(high);
         if holds(middle, SimDuration::ZERO) {

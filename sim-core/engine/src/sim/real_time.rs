@@ -368,7 +368,8 @@ impl AnyEngine<'_> {
                 Some(at) if at <= until.as_nanos() => self.step(),
                 _ => {
                     if let Some(real_time) = &mut self.real_time {
-                        (real_time.processed_until, real_time.catch_up_time) = (until, None);
+                        real_time.processed_until = until;
+                        real_time.catch_up_time = None;
                     }
                     return (now >= end).then_some(StopReason::Time);
                 }

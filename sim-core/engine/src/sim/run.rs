@@ -75,7 +75,8 @@ impl AnyEngine<'_> {
     /// event `max_events`. Only the metrics are still observed. [`AnyEngine::run_until`] advances the run.
     pub fn continue_after_stop(&mut self, max_events: u64) {
         self.limits.max_time = self.limits.max_time.max(self.limits.horizon);
-        (self.limits.max_events, self.limits.stop_when_quiescent) = (max_events, true);
+        self.limits.max_events = max_events;
+        self.limits.stop_when_quiescent = true;
         self.faults.extend_to_horizon();
         self.cluster.stop_checking();
         self.run_state = RunState::Running;
@@ -171,8 +172,8 @@ impl AnyEngine<'_> {
             return;
         }
         self.begin_initial_faults();
-        let (mut estimator, overlay) =
-            (SizeEstimator::default(), self.step.env.overlay.memory_bytes());
+        let mut estimator = SizeEstimator::default();
+        let overlay = self.step.env.overlay.memory_bytes();
         for index in 0..nodes {
             let node = node_id(index);
             if self.processes.is_up(node) {
@@ -248,8 +249,8 @@ impl AnyEngine<'_> {
             self.step.env.overlay.memory_bytes() + self.processes.len() as u64 * BYTES_PER_NODE;
         let nodes = self.state_bytes.saturating_sub(fixed).saturating_mul(BYTES_PER_HASHED_BYTE);
         self.state_bytes = nodes.saturating_add(fixed).saturating_add(self.cluster.checker_bytes());
-        let (events, is_large) =
-            (self.event_log.last_event(), self.state_bytes > LARGE_STATE_BYTES);
+        let events = self.event_log.last_event();
+        let is_large = self.state_bytes > LARGE_STATE_BYTES;
         self.next_memory_check = events + events / if is_large { 16 } else { 4 };
     }
 
@@ -301,7 +302,8 @@ impl AnyEngine<'_> {
     /// must free its slot. Only faulty disks and partitions may retain values indefinitely.
     fn check_slot_leaks(&self) {
         if cfg!(debug_assertions) && self.net.held() == 0 && self.processes.has_no_fault_state() {
-            let (occupied, stopped) = (self.cluster.occupied_slots(), self.timers.tombstones());
+            let occupied = self.cluster.occupied_slots();
+            let stopped = self.timers.tombstones();
             assert!(
                 occupied == stopped,
                 "leaked slots: {occupied} are occupied, but there are {stopped} canceled timers"

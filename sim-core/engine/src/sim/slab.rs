@@ -34,9 +34,11 @@ impl<T> Slab<T> {
 
     /// Counts the occupied slots in linear time.
     pub(super) fn occupied(&self) -> usize {
-        let (mut count, mut free) = (self.slots.len(), self.next_free);
+        let mut count = self.slots.len();
+        let mut free = self.next_free;
         while let Some(Slot::Vacant(next)) = self.slots.get(free as usize) {
-            (count, free) = (count - 1, *next);
+            count = count - 1;
+            free = *next;
         }
         count
     }

@@ -50,7 +50,8 @@ fn join_parts(
     node: NodeId,
     mut append: impl FnMut(usize, &dyn StatePart, &mut String),
 ) -> String {
-    let (mut text, mut index) = (String::new(), 0);
+    let mut text = String::new();
+    let mut index = 0;
     cluster.visit_state(node, &mut |label, part| {
         text.extend([if index == 0 { "" } else { "\n" }, label]);
         append(index, part, &mut text);

@@ -73,7 +73,8 @@ impl Timers {
         self.timers.clear();
         self.heads.clear();
         self.overflow.clear();
-        (self.slots, self.tombstones) = (0, 0);
+        self.slots = 0;
+        self.tombstones = 0;
     }
 
     /// Arms the timer in `slot` at `node`, replacing any pending timer with the same name. `nodes` is the cluster size,
@@ -178,7 +179,8 @@ impl Timers {
         predicate: impl Fn(&TimerEntry, u32) -> bool,
     ) -> Option<u32> {
         let head = self.heads.get_mut(node.index())?;
-        let (mut previous, mut slot) = (NONE, *head);
+        let mut previous = NONE;
+        let mut slot = *head;
         while slot != NONE {
             let next = self.timers[slot as usize].next;
             if predicate(&self.timers[slot as usize], slot) {
@@ -189,7 +191,8 @@ impl Timers {
                 }
                 return Some(slot);
             }
-            (previous, slot) = (slot, next);
+            previous = slot;
+            slot = next;
         }
         None
     }

@@ -569,12 +569,14 @@ impl<P: Node> Cluster for TypedCluster<'_, P> {
     }
 
     fn equals_saved_process(&self, node: NodeId, saved: u32) -> bool {
-        let (current, saved) = (&self.processes[node.index()], &self.saved[saved as usize]);
+        let current = &self.processes[node.index()];
+        let saved = &self.saved[saved as usize];
         current.program == saved.program && current.disk == saved.disk
     }
 
     fn check_saved_step(&self, node: NodeId, [old, new]: [u32; 2]) -> Option<u32> {
-        let (mut before, mut after) = (Vec::new(), Vec::new());
+        let mut before = Vec::new();
+        let mut after = Vec::new();
         self.saved[old as usize].collect_layers((node, true), &mut before);
         self.saved[new as usize].collect_layers((node, true), &mut after);
         self.checkers.find_invariant(&|invariant| {

@@ -251,7 +251,8 @@ mod tests {
     const BEGIN: u64 = 5_000_000;
 
     fn exponential(mean: SimDuration) -> Sampler {
-        let (min, max) = (SimDuration::ZERO, None);
+        let min = SimDuration::ZERO;
+        let max = None;
         let distribution = Delay::Exponential { mean, min, max };
         distribution.sampler().unwrap()
     }
@@ -306,7 +307,8 @@ mod tests {
                 let numbers = requests.iter().map(|(_, n)| *n);
                 assert!(numbers.eq(0..100_000), "requests should be numbered consecutively");
                 let gaps = gaps(&requests);
-                let (count, expected) = (gaps.len() as f64, mean.as_nanos() as f64);
+                let count = gaps.len() as f64;
+                let expected = mean.as_nanos() as f64;
                 let average = gaps.iter().sum::<f64>() / count;
                 // For n samples, the relative standard error is 1 / sqrt(n) for the mean and sqrt(8 / n) for the
                 // variance. The standard error of the lag-1 autocorrelation is 1 / sqrt(n).
@@ -348,7 +350,8 @@ mod tests {
     /// start.
     #[test]
     fn late_start_skips_earlier_requests() {
-        let (ms, until) = (SimDuration::from_millis(1), SimDuration::from_millis(45));
+        let ms = SimDuration::from_millis(1);
+        let until = SimDuration::from_millis(45);
         let period = JobSchedule {
             repeat: Some(Repeat { count: 30, ..Repeat::periodic(ms, until) }),
             ..random_job(exponential(ms), 0, 0, until)

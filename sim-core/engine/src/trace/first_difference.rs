@@ -17,7 +17,8 @@ pub fn first_difference<'t>(
     left: &'t Trace,
     right: &'t Trace,
 ) -> Option<[Option<&'t TraceEvent>; 2]> {
-    let (left_by_node, mut right_by_node) = (events_by_node(left), events_by_node(right));
+    let left_by_node = events_by_node(left);
+    let mut right_by_node = events_by_node(right);
     let mut first: Option<[Option<&TraceEvent>; 2]> = None;
     let mut consider = |pair: [Option<&'t TraceEvent>; 2]| {
         // Keep the difference that occurs earliest in virtual time, because later differences may be its consequences.
@@ -75,7 +76,8 @@ mod tests {
         let mut events = vec![];
         let mut add = |at: u64, node: u32, kind: TraceEventKind| {
             let id = events.len() as u64 + 1;
-            let (at, node) = (SimTime::from_nanos(at), NodeId(node));
+            let at = SimTime::from_nanos(at);
+            let node = NodeId(node);
             events.push(TraceEvent { id, cause: 0, at, node, kind });
         };
         for (to, msg) in [(1, 1), (2, 2)] {
@@ -83,7 +85,8 @@ mod tests {
             add(0, 0, TraceEventKind::Send { msg, to, text });
         }
         for (index, from) in responders.iter().enumerate() {
-            let (from, sent) = (NodeId(*from), SimTime::ZERO);
+            let from = NodeId(*from);
+            let sent = SimTime::ZERO;
             let msg = index as u64 + 3;
             let kind = TraceEventKind::Recv { msg, from, sent, text };
             add(delays[index], 0, kind);
@@ -94,7 +97,8 @@ mod tests {
 
     #[test]
     fn ignores_timing_but_detects_reordering() {
-        let (quick, slow) = (run([5, 7], &[1, 2]), run([50, 90], &[1, 2]));
+        let quick = run([5, 7], &[1, 2]);
+        let slow = run([50, 90], &[1, 2]);
         assert_eq!(first_difference(&quick, &slow), None);
         let reordered = run([6, 8], &[2, 1]);
         let ids =

@@ -163,7 +163,8 @@ impl<'s> Recorder<'s> {
             return self.intern_summary(value);
         }
         let known = self.strings.len();
-        let (text, info) = (self.intern_truncated(value, MAX_EXPLAINED_CHARS), describe());
+        let text = self.intern_truncated(value, MAX_EXPLAINED_CHARS);
+        let info = describe();
         let is_new = self.strings.len() != known;
         self.values.resize(self.strings.len(), ValueInfo::Other);
         if is_new {

@@ -35,14 +35,16 @@ impl StateDiff {
         // Most of a state is unchanged, so only the text around a change is split.
         loop {
             let (length, kept) = common_parts(old.as_bytes(), new.as_bytes());
-            (old, new) = (&old[length..], &new[length..]);
+            old = &old[length..];
+            new = &new[length..];
             if old.is_empty() && new.is_empty() {
                 return StateDiff { event, node, steps };
             }
             let (deleted, inserted) = changed_parts(old, new);
             let length =
                 |parts: &[&str]| parts.iter().map(|it| it.len() + SEPARATOR.len()).sum::<usize>();
-            (old, new) = (&old[length(&deleted)..], &new[length(&inserted)..]);
+            old = &old[length(&deleted)..];
+            new = &new[length(&inserted)..];
             steps.push((kept, deleted.len(), inserted.into_iter().map(str::to_owned).collect()));
         }
     }
@@ -96,7 +98,8 @@ fn find_resync_point(
 ) -> Option<(usize, usize)> {
     for distance in distances {
         for deleted in distance.saturating_sub(new.len())..=distance.min(old.len()) {
-            let (one, other) = (&old[deleted..], &new[distance - deleted..]);
+            let one = &old[deleted..];
+            let other = &new[distance - deleted..];
             let next = one.len().min(MIN_MATCHING_PARTS);
             if next > 0 && other.len() >= next && one[..next] == other[..next] {
                 return Some((deleted, distance - deleted));
@@ -118,7 +121,8 @@ mod tests {
 
     #[test]
     fn diff_contains_only_changed_parts() {
-        let (old, new) = ("a, 1, b, c, d, x, y, e, f, g", "a, 2, b, c, d, e, f, g, h");
+        let old = "a, 1, b, c, d, x, y, e, f, g";
+        let new = "a, 2, b, c, d, e, f, g, h";
         assert_eq!(
             steps(old, new),
             [(1, 1, vec!["2".into()]), (3, 2, vec![]), (3, 0, vec!["h".into()])]

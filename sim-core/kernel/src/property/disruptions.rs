@@ -68,7 +68,8 @@ impl Disruptions {
     /// smallest `within` for which `until` meets the [deadline](Self::deadline).
     #[must_use]
     pub fn longest_wait(&self, since: SimTime, until: SimTime) -> SimDuration {
-        let (mut longest, mut from) = (SimDuration::ZERO, since);
+        let mut longest = SimDuration::ZERO;
+        let mut from = since;
         for (start, end) in self.periods_ending_from(since) {
             if *start >= until {
                 break;
@@ -122,7 +123,8 @@ mod tests {
             let is_disrupted =
                 |now| period_pair.iter().any(|(start, end)| (start..=end).contains(&&now));
             for (since, within) in (0..10).flat_map(|since| (1..4).map(move |it| (since, it))) {
-                let (mut now, mut waited) = (since, 0);
+                let mut now = since;
+                let mut waited = 0;
                 while waited < within {
                     now += 1;
                     waited = if is_disrupted(now) { 0 } else { waited + 1 };

@@ -78,7 +78,8 @@ impl FailurePattern {
             }
             Observation::Recovered(node) => {
                 let history = self.histories.entry(node).or_default();
-                (history.down_since, history.last_recovery) = (None, Some(moment));
+                history.down_since = None;
+                history.last_recovery = Some(moment);
                 history.will_restart = false;
                 match std::mem::take(&mut history.is_absent) {
                     true => history.last_join = Some(moment),

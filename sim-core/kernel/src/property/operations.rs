@@ -314,7 +314,8 @@ mod tests {
 
     #[test]
     fn equal_keys_end_in_order_and_a_crash_abandons_only_its_client() {
-        let (mut table, at) = (Operations::<char>::default(), SimTime::from_nanos);
+        let mut table = Operations::<char>::default();
+        let at = SimTime::from_nanos;
         for (start, client) in [(1, 0), (2, 1), (3, 0), (4, 1)] {
             table.start_another('a', NodeId(client), at(start));
         }

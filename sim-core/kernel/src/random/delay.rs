@@ -145,7 +145,8 @@ impl Delay {
                 (SamplerKind::Exponential { mean }, min, max)
             }
             Self::Normal { mean, sd, min, max } => {
-                let (mean, sd) = (float_ns(mean), float_ns(sd));
+                let mean = float_ns(mean);
+                let sd = float_ns(sd);
                 (SamplerKind::Normal { mean, sd }, min, max)
             }
             Self::LogNormal { median, p99, min, max } => {
@@ -170,7 +171,8 @@ impl Delay {
                 let (Some(min), Some(max)) = (delays.iter().min(), delays.iter().max()) else {
                     return Err(DelayError::Empty { field: "delays" });
                 };
-                let (min, max) = (*min, *max);
+                let min = *min;
+                let max = *max;
                 (SamplerKind::Empirical(delays), min, Some(max))
             }
         };
@@ -324,7 +326,8 @@ mod tests {
     }
 
     fn all_distributions() -> [Delay; 5] {
-        let (min, max) = (SimDuration::from_nanos(0), None);
+        let min = SimDuration::from_nanos(0);
+        let max = None;
         [
             Delay::Uniform { min: ms(1), max: ms(10) },
             Delay::Exponential { mean: ms(5), min, max },
@@ -370,7 +373,9 @@ mod tests {
             if z.abs() > 7.0 {
                 return f64::from(z > 0.0);
             }
-            let (mut sum, mut term, mut i) = (z, z, 1.0);
+            let mut sum = z;
+            let mut term = z;
+            let mut i = 1.0;
             while sum + term != sum {
                 i += 2.0;
                 term *= z * z / i;
@@ -435,7 +440,8 @@ mod tests {
 
     #[test]
     fn samples_are_clamped_to_bounds() {
-        let (min, max) = (ms(15), Some(ms(30)));
+        let min = ms(15);
+        let max = Some(ms(30));
         for delay in [
             Delay::Exponential { mean: ms(20), min, max },
             Delay::Normal { mean: ms(20), sd: ms(10), min, max },
@@ -493,7 +499,8 @@ mod tests {
 
     #[test]
     fn degenerate_distributions_are_constant() {
-        let (min, max) = (ms(0), None);
+        let min = ms(0);
+        let max = None;
         for delay in [
             Delay::Fixed(ms(7)),
             Delay::Uniform { min: ms(7), max: ms(7) },
@@ -506,7 +513,8 @@ mod tests {
 
     #[test]
     fn rejects_invalid_parameters() {
-        let (min, max) = (ms(2), Some(ms(1)));
+        let min = ms(2);
+        let max = Some(ms(1));
         let zero = |field| Err(DelayError::Zero { field });
         let order = |field, lower_bound| Err(DelayError::Order { field, lower_bound });
         for (delay, error) in [

@@ -46,7 +46,8 @@ impl Sampler {
     /// Returns a filter for the lanes of `draws` whose delay lies in `range`, in nanoseconds.
     #[must_use]
     pub fn filter(&self, draws: Draws, range: RangeInclusive<u64>) -> DelayFilter<'_> {
-        let (min, max) = (self.min_ns, self.max_ns);
+        let min = self.min_ns;
+        let max = self.max_ns;
         let low = min.max(*range.start());
         let high = max.min(*range.end());
         let can_match = low <= high;
@@ -115,7 +116,8 @@ impl DelayFilter<'_> {
         }
         let lanes = first..first + count;
         if let Some(words) = self.word_range {
-            let (mut bits, mut may_reject) = (0, false);
+            let mut bits = 0;
+            let mut may_reject = false;
             for lane in lanes.clone() {
                 let word = self.draws.word(lane);
                 let in_range = word.wrapping_sub(words.first) <= words.width;

@@ -86,7 +86,9 @@ fn find_avalanche_defect(random_word: RandomFunction) -> Option<String> {
     for bit in 0..160 {
         let mut flips = [0_u32; 64];
         for trial in 0..TRIALS {
-            let (entity, ordinal, lane) = (u64::from(trial), u64::from(trial * 7), trial % 5);
+            let entity = u64::from(trial);
+            let ordinal = u64::from(trial * 7);
+            let lane = trial % 5;
             let flipped_word = match bit {
                 0..64 => random_word(entity ^ 1 << bit, ordinal, lane),
                 64..128 => random_word(entity, ordinal ^ 1 << (bit - 64), lane),
@@ -114,7 +116,8 @@ fn find_nonuniformity(random_word: RandomFunction) -> Option<String> {
     let mut bytes = vec![vec![0_u32; 256]; 8];
     let mut cells = vec![0_u32; 1024];
     for i in 0..65_536_u32 {
-        let (entity, ordinal) = (u64::from(i >> 12), u64::from(i >> 6 & 63));
+        let entity = u64::from(i >> 12);
+        let ordinal = u64::from(i >> 6 & 63);
         let word = random_word(entity, ordinal, 2 * (i & 63));
         let next = random_word(entity, ordinal, 2 * (i & 63) + 1);
         for (index, &byte) in word.to_le_bytes().iter().enumerate() {

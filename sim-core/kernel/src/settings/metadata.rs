@@ -258,15 +258,20 @@ ranged!(u8: Integer, u16: Integer, u32: Integer, u64: Integer, i32: SignedIntege
 /// Concatenates lists of marks. `N` must be their total length.
 #[must_use]
 pub const fn concat_marks<const N: usize>(lists: &[&[MarkInfo]]) -> [MarkInfo; N] {
-    let (name, description) = ("", "");
+    let name = "";
+    let description = "";
     let mut all = [MarkInfo { name, description }; N];
-    let (mut list, mut index, mut count) = (0, 0, 0);
+    let mut list = 0;
+    let mut index = 0;
+    let mut count = 0;
     while count < N {
         if index < lists[list].len() {
             all[count] = lists[list][index];
-            (index, count) = (index + 1, count + 1);
+            index = index + 1;
+            count = count + 1;
         } else {
-            (list, index) = (list + 1, 0);
+            list = list + 1;
+            index = 0;
         }
     }
     all

@@ -14,7 +14,8 @@ use crate::workload::Load;
 static DELIVERIES: AtomicU64 = AtomicU64::new(0);
 
 async fn server() -> io::Result<()> {
-    let (socket, mut buffer) = (UdpSocket::bind(("0.0.0.0", 1)).await?, [0; 4]);
+    let socket = UdpSocket::bind(("0.0.0.0", 1)).await?;
+    let mut buffer = [0; 4];
     loop {
         let (_, from) = socket.recv_from(&mut buffer).await?;
         DELIVERIES.fetch_add(1, Relaxed);
@@ -23,7 +24,8 @@ async fn server() -> io::Result<()> {
 }
 
 async fn client(server: std::net::SocketAddr) -> io::Result<()> {
-    let (socket, mut buffer) = (UdpSocket::bind(("0.0.0.0", 1)).await?, [0; 4]);
+    let socket = UdpSocket::bind(("0.0.0.0", 1)).await?;
+    let mut buffer = [0; 4];
     loop {
         socket.send_to(server, &buffer).await?;
         if let Ok(response) =

@@ -213,7 +213,8 @@ fn a_restart_never_reuses_a_key_and_nonce() {
         network.assert_connected();
     }
     let data = network.captured.iter().filter(|(.., bytes)| bytes[2] == DATA);
-    let (mut nonces, mut ciphertexts) = (BTreeSet::new(), BTreeSet::new());
+    let mut nonces = BTreeSet::new();
+    let mut ciphertexts = BTreeSet::new();
     for (from, _, bytes) in data {
         let (id, nonce, ciphertext) = parse_data(&bytes[HEADER_LEN..]).unwrap();
         assert!(nonces.insert((from, id, nonce)));
@@ -254,9 +255,10 @@ fn sessions_recover_from_random_faults() {
 
 #[test]
 fn a_peer_cannot_send_frames_in_the_name_of_another() {
-    let (cluster, limits) = (Cluster::new("test"), WireLimits::DEFAULT);
-    let (mut encoder, mut decoder) =
-        (Encoder::new(&cluster, &limits), Decoder::new(&cluster, &limits));
+    let cluster = Cluster::new("test");
+    let limits = WireLimits::DEFAULT;
+    let mut encoder = Encoder::new(&cluster, &limits);
+    let mut decoder = Decoder::new(&cluster, &limits);
     let message = Message {
         from: A,
         to: Recipients::One(B),
@@ -313,11 +315,14 @@ fn run_through_relay(is_encrypted: bool) -> (Vec<Vec<u8>>, LoopStats) {
     let msg = Text::from(SECRET.repeat(300).as_str());
     sender.request(&Transmit { to: Group::One(B), msg: msg.clone() }).unwrap();
 
-    let (mut capture, mut buffer, start) = (Vec::new(), [0; 2 * DATAGRAM_MAX], Instant::now());
+    let mut capture = Vec::new();
+    let mut buffer = [0; 2 * DATAGRAM_MAX];
+    let start = Instant::now();
     let arrival = loop {
         assert!(start.elapsed().as_secs() < 100, "the message should arrive");
         if let Ok((len, source)) = relay.recv_from(&mut buffer) {
-            let (bytes, mut corrupted) = (&buffer[..len], buffer[..len].to_vec());
+            let bytes = &buffer[..len];
+            let mut corrupted = buffer[..len].to_vec();
             corrupted[len - 1] ^= 1;
             for copy in [&corrupted, bytes, bytes] {
                 relay.send_to(copy, addresses[usize::from(source == addresses[0])]).unwrap();

@@ -150,7 +150,8 @@ impl Transport {
                 })
                 .is_ok()
         };
-        let (mut result, mut rejected_source) = (Ok(()), None);
+        let mut result = Ok(());
+        let mut rejected_source = None;
         let datagram_count = sockets.receive(|received: ReceivedDatagram<'_>| {
             if received.truncated {
                 return;

@@ -123,7 +123,8 @@ fn requests_wake_the_loop() {
 
 #[test]
 fn idle_loop_runs_once_per_tick() {
-    let (peers, start) = (peers(2, &[]), Instant::now());
+    let peers = peers(2, &[]);
+    let start = Instant::now();
     let mut node = host(NodeId(0), &peers, reliable_link).unwrap();
     assert!(matches!(node.recv_timeout(Duration::from_millis(300)), Ok(None)));
     let iterations = node.stop().unwrap().stats.iterations;
@@ -135,7 +136,8 @@ fn idle_loop_runs_once_per_tick() {
 #[test]
 fn node_restarts_with_persisted_state() {
     let dir = TempDir::new().unwrap();
-    let (peers, state) = (peers(2, &[]), dir.path().join("n1.redb"));
+    let peers = peers(2, &[]);
+    let state = dir.path().join("n1.redb");
     let logged_link = |_: &NodeContext| LoggedLink::<u32>::new(LINK);
     let node0 = host(NodeId(0), &peers, logged_link).unwrap();
     let mut delivered = Vec::new();
@@ -165,7 +167,8 @@ fn node_restarts_with_persisted_state() {
 #[test]
 fn messages_are_delivered_after_restoring_stale_state() {
     let dir = TempDir::new().unwrap();
-    let (peers, state) = (peers(2, &[]), dir.path().join("n0.redb"));
+    let peers = peers(2, &[]);
+    let state = dir.path().join("n0.redb");
     let copy = dir.path().join("copy.redb");
     let mut node1 = host(NodeId(1), &peers, reliable_link).unwrap();
     for (incarnation, mode) in (0..).zip([OpenMode::Fresh, OpenMode::Existing, OpenMode::Existing])
@@ -204,7 +207,8 @@ fn peers_derive_shared_keys() {
     };
     assert!(matches!(start_node(0, None), Err(HostError::MissingSecretKey)));
     let mut secrets = secrets.into_iter();
-    let (first, second) = (secrets.next().unwrap(), secrets.next().unwrap());
+    let first = secrets.next().unwrap();
+    let second = secrets.next().unwrap();
     assert!(matches!(start_node(1, Some(SecretKey::generate().unwrap())), Err(HostError::Key(_))));
     let node0 = start_node(0, Some(first)).unwrap();
     let mut node1 = start_node(1, Some(second)).unwrap();
@@ -277,7 +281,8 @@ fn indication_queue_overflow_stops_node() {
 #[test]
 fn replay_matches_recording() {
     let dir = TempDir::new().unwrap();
-    let (peers, path) = (peers(2, &[]), dir.path().join("n0.recording"));
+    let peers = peers(2, &[]);
+    let path = dir.path().join("n0.recording");
     let node0 = Host::new(NodeId(0), &peers).recording(&path);
     let mut node0 = node0.start(reliable_link).unwrap();
     let node1 = host(NodeId(1), &peers, reliable_link).unwrap();

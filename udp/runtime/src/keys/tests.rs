@@ -52,7 +52,8 @@ fn derived_keys_match_reference_hkdf() {
     let loopback_keys = |secret_key: &SecretKey, node: NodeId| {
         let shared = secret_key.0.diffie_hellman(&(&secret_key.0).into());
         let key = derive_key(&Hkdf::new(Some(b"demo"), shared.as_bytes()), node, node);
-        let (sending, receiving) = (key, key);
+        let sending = key;
+        let receiving = key;
         (node, PairKeys { sending, receiving })
     };
     let secret_key = secret(ALICE[0]);

@@ -46,7 +46,8 @@ fn receive_datagrams(sockets: &mut Sockets, datagrams: usize) -> Vec<Datagram> {
 /// Checks the receiver, source address and payload of a round trip. Used for both IP versions.
 fn check_round_trip(address: &str) {
     let mut sockets = bind_pair(address);
-    let (a, b) = (sockets.address(A).unwrap(), sockets.address(B).unwrap());
+    let a = sockets.address(A).unwrap();
+    let b = sockets.address(B).unwrap();
     assert_ne!(a.port(), 0);
     assert_eq!(sockets.send(A, b, b"there").unwrap(), SendOutcome::Sent);
     assert_eq!(receive_datagrams(&mut sockets, 1), [(Some(B), a, b"there".to_vec(), false)]);
@@ -80,7 +81,8 @@ fn two_processes_exchange_datagrams_over_ipv6() {
 #[test]
 fn a_datagram_may_be_empty() {
     let mut sockets = bind_pair(V4);
-    let (a, b) = (sockets.address(A).unwrap(), sockets.address(B).unwrap());
+    let a = sockets.address(A).unwrap();
+    let b = sockets.address(B).unwrap();
     sockets.send(A, b, b"").unwrap();
     sockets.send(A, b, b"after").unwrap();
     let datagrams_received = receive_datagrams(&mut sockets, 2);
@@ -93,7 +95,8 @@ fn a_datagram_may_be_empty() {
 #[test]
 fn flags_truncated_datagrams() {
     let mut sockets = bind_pair(V4);
-    let (a, b) = (sockets.address(A).unwrap(), sockets.address(B).unwrap());
+    let a = sockets.address(A).unwrap();
+    let b = sockets.address(B).unwrap();
     sockets.send(A, b, &[7; MAX_RECEIVE_BYTES]).unwrap();
     sockets.send(A, b, &[8; MAX_RECEIVE_BYTES + 1]).unwrap();
     sockets.send(A, b, &[9; 9_000]).unwrap();
@@ -171,7 +174,8 @@ fn rejects_invalid_configuration() {
         assert_eq!(error.kind(), io::ErrorKind::InvalidInput);
         error.to_string()
     };
-    let (v4, v6) = ((A, parse_address(V4)), (B, parse_address(V6)));
+    let v4 = (A, parse_address(V4));
+    let v6 = (B, parse_address(V6));
     assert_eq!(bind_error(&[v4, v4], None), "n0 has two addresses");
     assert_eq!(
         bind_error(&[v4], Some("10.0.0.1:5")),
@@ -234,7 +238,8 @@ fn a_closed_port_is_silent() {
 #[test]
 fn an_icmp_error_does_not_hide_the_next_datagram() {
     let mut sockets = bind_pair(V4);
-    let (a, b) = (sockets.address(A).unwrap(), sockets.address(B).unwrap());
+    let a = sockets.address(A).unwrap();
+    let b = sockets.address(B).unwrap();
     // B rejects datagrams from A while it is connected elsewhere.
     sockets.sockets[1].udp.connect(parse_address("127.0.0.1:9")).unwrap();
     sockets.sockets[0].udp.connect(b).unwrap();
@@ -269,7 +274,8 @@ fn the_portable_fallbacks_pass_the_same_tests() {
 )]
 fn flooded_socket_does_not_starve_others() {
     let mut sockets = bind_pair(V4);
-    let (a, b) = (sockets.address(A).unwrap(), sockets.address(B).unwrap());
+    let a = sockets.address(A).unwrap();
+    let b = sockets.address(B).unwrap();
     for _ in 0..5 * MAX_READS_PER_SOCKET {
         assert_eq!(sockets.send(B, a, b"flood").unwrap(), SendOutcome::Sent);
     }
@@ -278,7 +284,8 @@ fn flooded_socket_does_not_starve_others() {
     if !cfg!(target_os = "linux") {
         std::thread::sleep(Duration::from_millis(200));
     }
-    let (mut flood_count, mut other_count) = (0, 0);
+    let mut flood_count = 0;
+    let mut other_count = 0;
     sockets.wait(Some(LONG_TIMEOUT), false).unwrap();
     let read = sockets
         .receive(|received| match received.node {
@@ -347,7 +354,8 @@ fn a_group_send_reaches_all_loops_over_ipv4() {
 fn a_group_send_reaches_all_loops_over_ipv6() {
     // Probe with the standard library, so that an error in `Sockets` fails the test.
     let has_multicast = |interface: &if_addrs::Interface| -> io::Result<usize> {
-        let (socket, index) = (UdpSocket::bind((interface.ip(), 0))?, interface.index);
+        let socket = UdpSocket::bind((interface.ip(), 0))?;
+        let index = interface.index;
         let group = "ff02::5747:2".parse().unwrap();
         socket.join_multicast_v6(&group, index.unwrap_or(0))?;
         socket.send_to(b"", SocketAddrV6::new(group, 9, 0, index.unwrap_or(0)))

@@ -229,7 +229,8 @@ impl Overlay {
     /// Reads a page from the underlying file, padded with zeros past the end.
     fn page(&self, number: u64) -> io::Result<Vec<u8>> {
         let page_size = usize::try_from(OVERLAY_PAGE_SIZE).expect("the page size fits in a usize");
-        let (mut file, mut page) = (&self.file, Vec::with_capacity(page_size));
+        let mut file = &self.file;
+        let mut page = Vec::with_capacity(page_size);
         file.seek(SeekFrom::Start(number * OVERLAY_PAGE_SIZE))?;
         file.take(OVERLAY_PAGE_SIZE).read_to_end(&mut page)?;
         page.resize(page_size, 0);

@@ -144,7 +144,8 @@ impl Store {
         let incarnations: Vec<u32> = nodes.iter().map(next).collect();
         for (node, incarnation) in nodes.iter().zip(&incarnations) {
             if incarnation.checked_add(1).is_none() {
-                let (path, node) = (self.path.clone(), *node);
+                let path = self.path.clone();
+                let node = *node;
                 return Err(StoreError::IncarnationsExhausted { path, node });
             }
         }

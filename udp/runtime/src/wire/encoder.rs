@@ -90,7 +90,8 @@ impl Encoder {
         if self.frames == 0 {
             return;
         }
-        let (tag, end) = (self.cluster.tag(&self.buffer[..self.end]), self.end + TAG_LEN);
+        let tag = self.cluster.tag(&self.buffer[..self.end]);
+        let end = self.end + TAG_LEN;
         self.buffer[self.end..end].copy_from_slice(&tag);
         sink(&self.buffer[..end]);
         self.end = HEADER.len();

@@ -435,7 +435,9 @@ fn invalid_receiver_lists_are_malformed() {
 #[test]
 fn encoder_respects_frame_limit() {
     let mut tiny = message(0, 0);
-    (tiny.event, tiny.sent, tiny.delay) = (0, millis(0), SimDuration::ZERO);
+    tiny.event = 0;
+    tiny.sent = millis(0);
+    tiny.delay = SimDuration::ZERO;
     let datagrams = encode_all(&vec![tiny; FRAMES_MAX + 1]);
     assert_eq!(datagrams.len(), 2);
     let mut checked = CheckedDecoder::new(WireLimits::DEFAULT);

@@ -55,7 +55,8 @@ impl Property<MaelstromPort> for Checker {
         let Observation::Indicated(node, Indication::Assertion(assertion)) = *observation else {
             return Ok(());
         };
-        let (name, details) = (&assertion.message, &assertion.details);
+        let name = &assertion.message;
+        let details = &assertion.details;
         match assertion.status {
             AssertionStatus::Pending => self.pending.insert(name.clone()),
             AssertionStatus::Held if assertion.kind == AssertionKind::Exit => {

@@ -28,7 +28,8 @@ fn by_client(history: &History) -> BTreeMap<NodeId, Vec<&Call>> {
 
 /// Returns each client's operations, and then its writes and its reads alone, because a system can serve only one of the two.
 fn by_client_and_class(history: &History) -> Vec<(NodeId, &'static str, Vec<&Call>)> {
-    let (clients, mut classes) = (by_client(history), Vec::new());
+    let clients = by_client(history);
+    let mut classes = Vec::new();
     for (noun, is_write) in [("operation", None), ("write", Some(true)), ("read", Some(false))] {
         for (node, calls) in &clients {
             let is_member = |call: &&Call| is_write.is_none_or(|it| it == call.is_write());
@@ -49,7 +50,8 @@ fn find_partial_outage(history: &History, end: &RunEnd) -> Option<(NodeId, &'sta
 }
 
 fn is_undisturbed(call: &Call, end: &RunEnd) -> bool {
-    let (start, finish) = (call.invoked.at, call.end().at);
+    let start = call.invoked.at;
+    let finish = call.end().at;
     end.disruptions.longest_wait(start, finish) == finish.since(start)
 }
 
@@ -98,7 +100,8 @@ pub fn require_service(history: &History, end: &RunEnd, result: CheckResult) -> 
 /// Finds a client that ends the run without service, although no fault is in effect. Unlike [`find_outage`], this needs no deadline, and
 /// therefore proves no violation. Also returns the noun for the failed operations.
 pub fn find_unrecovered(history: &History, end: &RunEnd) -> Option<(NodeId, &'static str)> {
-    let (clients, stable) = (by_client(history), end.disruptions.stable_since(end.at));
+    let clients = by_client(history);
+    let stable = end.disruptions.stable_since(end.at);
     let is_unrecovered = |node: &NodeId| {
         let last = clients.get(node).and_then(|calls| calls.last());
         let is_waiting =
@@ -130,11 +133,9 @@ pub fn find_outage(history: &History, end: &RunEnd) -> Result<(), Violation> {
             });
             let (Some(earlier), Some(last)) = (late.next(), failures.last()) else { continue };
             if late.any(|it| it.invoked.event > earlier.end().event) {
-                let (count, from, to) = (
-                    failures.len(),
-                    format_instant(first.invoked.at),
-                    format_instant(last.end().at),
-                );
+                let count = failures.len();
+                let from = format_instant(first.invoked.at);
+                let to = format_instant(last.end().at);
                 let message =
                     format!("all {count} {noun}s at {} failed from {from} to {to}", node.named());
                 let is_late = calls.last().is_some_and(|it| it.end().event > last.end().event);
@@ -150,7 +151,8 @@ pub fn find_outage(history: &History, end: &RunEnd) -> Result<(), Violation> {
 
 pub fn availability(history: &History, end: &RunEnd) -> Result<CheckResult, Violation> {
     find_outage(history, end)?;
-    let (clients, stable) = (by_client(history), end.disruptions.stable_since(end.at));
+    let clients = by_client(history);
+    let stable = end.disruptions.stable_since(end.at);
     // Only its timeout would show that such an operation has failed.
     let is_stuck = |call: &&Call| {
         let is_overtaken = clients

@@ -154,7 +154,8 @@ fn check_counter(
     read: &Call,
     is_required: impl Fn(&Call) -> bool,
 ) -> Result<(), String> {
-    let (mut required, mut optional) = (0, Vec::new());
+    let mut required = 0;
+    let mut optional = Vec::new();
     for call in history.calls.iter().take_while(|call| call.invoked.event < read.end().event) {
         match call.operation {
             Operation::Add(delta) if call.reply().is_some() && is_required(call) => {

@@ -16,7 +16,9 @@ impl Explainer<MaelstromPort> for History {
     }
 
     fn finish(&self, _: &dyn Fn(NodeId) -> String) -> Option<(Moment, Vec<String>)> {
-        let (datatype, mut events, mut busy_until) = (datatype(self), Vec::new(), Vec::new());
+        let datatype = datatype(self);
+        let mut events = Vec::new();
+        let mut busy_until = Vec::new();
         for call in self.calls.iter().filter(|it| it.operation != Operation::FinalRead) {
             // A process ends with its first indefinite operation.
             let (kind, end) = match call.reply() {

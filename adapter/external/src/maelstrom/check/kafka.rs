@@ -45,7 +45,8 @@ pub fn unique_offsets(history: &History, _: &RunEnd) -> Result<CheckResult, Viol
             )));
         }
     }
-    let (mut by_offset, mut by_message) = (BTreeMap::new(), BTreeMap::new());
+    let mut by_offset = BTreeMap::new();
+    let mut by_message = BTreeMap::new();
     for record in history.completed().flat_map(records) {
         let Record { key, offset, message, source } = record;
         let report = format_args!("reported message {message} at offset {offset} of key {key}");
@@ -88,7 +89,8 @@ pub fn no_lost_write(history: &History, _: &RunEnd) -> Result<CheckResult, Viola
             format_args!("{action} offset {offset} of key {key}, which {source} reported"),
         )
     };
-    let (mut highest_polled, mut count) = (BTreeMap::new(), 0);
+    let mut highest_polled = BTreeMap::new();
+    let mut count = 0;
     for call in history.completed() {
         match call.reply() {
             Some(Reply::Records(logs)) => {

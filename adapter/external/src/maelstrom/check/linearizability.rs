@@ -50,7 +50,9 @@ pub fn registers(history: &History, _: &RunEnd) -> Result<CheckResult, Violation
             by_key.entry(key).or_default().push(call);
         }
     }
-    let (mut violations, mut is_complete, mut count) = (Vec::new(), true, 0);
+    let mut violations = Vec::new();
+    let mut is_complete = true;
+    let mut count = 0;
     for calls in by_key.into_values() {
         let operation = |call: &&Call| search::Operation::<Store> {
             request: call.operation.clone(),
@@ -77,8 +79,8 @@ pub fn registers(history: &History, _: &RunEnd) -> Result<CheckResult, Violation
             Verdict::Linearizable => (),
             Verdict::Inconclusive => is_complete = false,
             Verdict::NotLinearizable(illegal) => {
-                let (call, quote) =
-                    (calls[illegal.index], |outcome: &Outcome| format!("\"{}\"", summary(outcome)));
+                let call = calls[illegal.index];
+                let quote = |outcome: &Outcome| format!("\"{}\"", summary(outcome));
                 let legal: Vec<String> = illegal.legal_replies.iter().take(3).map(quote).collect();
                 let actual = call.outcome().map(quote).unwrap_or_default();
                 let problem = match legal.is_empty() {

@@ -242,7 +242,8 @@ fn valid_responses(history: &History, end: &RunEnd) -> Result<CheckResult, Viola
         if call.is_final {
             continue;
         }
-        let (start, finish) = (call.invoked.at, call.end().at);
+        let start = call.invoked.at;
+        let finish = call.end().at;
         let is_undisturbed = end.disruptions.longest_wait(start, finish) == finish.since(start);
         let (successes, completions) = counts.entry(digest(&call.operation).kind).or_default();
         *successes += u64::from(is_served(call));
@@ -312,7 +313,8 @@ impl Property<MaelstromPort> for HistoryMetrics {
 
     fn finish(&mut self, end: &RunEnd) -> CheckResult {
         let HistoryMetrics { history, calls, broadcasts } = self;
-        let (mut calls, mut broadcasts) = (calls.clone(), broadcasts.clone());
+        let mut calls = calls.clone();
+        let mut broadcasts = broadcasts.clone();
         for call in history.workload() {
             let latency = if is_served(call) { Sample::Elapsed } else { Sample::Failed };
             calls.record(call.invoked.at, call.end(), [latency, Sample::of(is_served(call))]);

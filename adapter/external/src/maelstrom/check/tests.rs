@@ -20,7 +20,8 @@ fn verdict(property: &str, entries: &[Entry]) -> String {
     }
     events.sort();
     let servers = entries.iter().map(|entry| entry.0 + 1).max().unwrap();
-    let (mut history, mut started) = (History::new(servers), Vec::new());
+    let mut history = History::new(servers);
+    let mut started = Vec::new();
     for (event, (second, is_end, index)) in (1..).zip(events) {
         let moment = Moment { at: SimTime::ZERO.after(SimDuration::from_secs(second)), event };
         let (node, _, operation, outcome) = entries[index].clone();

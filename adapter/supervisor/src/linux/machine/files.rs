@@ -120,10 +120,8 @@ impl Machine {
             return Outcome::Return(thread.execute_instead(number, &arguments));
         }
 
-        let (flags, directory) = (
-            arguments[index + 1] as c_int,
-            if index == 0 { AT_FDCWD as u64 } else { arguments[0] },
-        );
+        let flags = arguments[index + 1] as c_int;
+        let directory = if index == 0 { AT_FDCWD as u64 } else { arguments[0] };
         let target =
             (flags & O_CREAT != 0).then(|| self.locate(thread, [directory, arguments[index]]));
         if flags & (O_CREAT | O_TRUNC) != 0
@@ -202,8 +200,9 @@ impl Supervisor {
         if is_read(number) {
             return None;
         }
-        let (mut cache, inode, size) =
-            (machine.cache(), status.st_ino, status.st_size.cast_unsigned());
+        let mut cache = machine.cache();
+        let inode = status.st_ino;
+        let size = status.st_size.cast_unsigned();
         let flags = fcntl_getfl(file).ok()?.bits().cast_signed();
         match number {
             SYS_fsync | SYS_fdatasync => {
@@ -270,7 +269,8 @@ impl Supervisor {
         let inode = String::from_utf8_lossy(&maps).lines().find_map(|line| {
             let mut fields =
                 line.split([' ', '-']).take(2).map(|it| u64::from_str_radix(it, 16).ok());
-            let (start, end) = (fields.next()??, fields.next()??);
+            let start = fields.next()??;
+            let end = fields.next()??;
             (start <= address && address.saturating_add(length) <= end)
                 .then(|| line.split(' ').nth(4)?.parse().ok())?
         })?;

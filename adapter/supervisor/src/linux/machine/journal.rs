@@ -153,8 +153,8 @@ impl Operation {
 impl Machine {
     /// Handles the calls that create, remove or rename a directory entry, except for `open`.
     pub(in crate::linux) fn directory_call(&self, thread: &Thread, now: u64) -> Option<Outcome> {
-        let ((number, [first, second, third, fourth, fifth, _]), cwd) =
-            (thread.call(), AT_FDCWD as u64);
+        let (number, [first, second, third, fourth, fifth, _]) = thread.call();
+        let cwd = AT_FDCWD as u64;
         let (change, source, target) = match number {
             SYS_mkdir => (LostChange::Creation, None, [cwd, first]),
             SYS_link | SYS_symlink => (LostChange::Creation, None, [cwd, second]),
@@ -169,8 +169,8 @@ impl Machine {
             }
             _ => return None,
         };
-        let (source, target) =
-            (source.map(|it| self.locate(thread, it)).transpose(), self.locate(thread, target));
+        let source = source.map(|it| self.locate(thread, it)).transpose();
+        let target = self.locate(thread, target);
         let is_plain = number != SYS_renameat2 || fifth as c_uint & !RENAME_NOREPLACE == 0;
         let before = source.and_then(|source| target.and_then(|it| Ok((source, it.save()?, it))));
         if thread.execute() == 0 {
@@ -193,14 +193,12 @@ impl Machine {
         let bytes = thread.id.read(address, PATH_MAX as usize);
         let path =
             Path::new(OsStr::from_bytes(bytes.split(|it| *it == 0).next().unwrap_or_default()));
-        let (root, link) = (
-            &self.0.root,
-            if descriptor as c_int == AT_FDCWD {
-                "cwd".to_owned()
-            } else {
-                format!("fd/{}", descriptor as c_int)
-            },
-        );
+        let root = &self.0.root;
+        let link = if descriptor as c_int == AT_FDCWD {
+            "cwd".to_owned()
+        } else {
+            format!("fd/{}", descriptor as c_int)
+        };
         let path = match path.is_absolute() {
             true => path.to_owned(),
             false => {

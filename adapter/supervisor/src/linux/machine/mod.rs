@@ -182,15 +182,18 @@ impl Machine {
         truncates: bool,
         seed: u64,
     ) -> io::Result<Option<(PathBuf, u64)>> {
-        let (mut rng, path) = (ChaCha8Rng::seed_from_u64(seed), Path::new("/data").join(path));
+        let mut rng = ChaCha8Rng::seed_from_u64(seed);
+        let path = Path::new("/data").join(path);
         let mut below = |count: usize| rng.next_u64() as usize % count.max(1);
         let directory = tree::Entry::find(&self.0.root, &path)?.directory;
         let mut files =
             tree::list(&path_of(&directory), Path::new(path.file_name().unwrap_or_default()))?;
         files.retain(|it| it.1.is_file() && it.1.len() > 0);
         let Some((name, metadata)) = files.get(below(files.len())) else { return Ok(None) };
-        let (source, mut cache) = (path_of(&directory).join(name), self.cache());
-        let (bytes, file) = (fs::read(&source)?, page_cache::reopen(&File::open(&source)?)?);
+        let source = path_of(&directory).join(name);
+        let mut cache = self.cache();
+        let bytes = fs::read(&source)?;
+        let file = page_cache::reopen(&File::open(&source)?)?;
         let mut offsets = (0..bytes.len()).filter(|it| bytes[*it] != 0);
         let position = below(offsets.clone().count());
         let offset = offsets.nth(position).unwrap_or(0);

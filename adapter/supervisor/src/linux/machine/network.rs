@@ -272,7 +272,8 @@ impl Network {
         match event {
             FlowEvent::Unacknowledged(count) => {
                 if count < socket.unacknowledged {
-                    (socket.last_progress, socket.is_probing) = (self.now, false);
+                    socket.last_progress = self.now;
+                    socket.is_probing = false;
                 }
                 return std::mem::replace(&mut socket.unacknowledged, count) >= BUFFER_SIZE;
             }
@@ -314,7 +315,9 @@ impl Network {
     /// Ends a socket, and resets the connections that it has not accepted.
     fn close(&mut self, index: usize, error: c_int) {
         let socket = &mut self.sockets[index];
-        (socket.far_end, socket.error, socket.incoming) = (None, error, Vec::new());
+        socket.far_end = None;
+        socket.error = error;
+        socket.incoming = Vec::new();
         let pending = std::mem::take(&mut socket.pending);
         if std::mem::replace(&mut socket.phase, Phase::Closed) == Phase::Listening {
             for (flow, _) in pending {

@@ -74,8 +74,8 @@ impl MappedFile {
 
     /// Restores the changed pages that `is_lost` selects, and returns their number.
     fn revert(self, mut is_lost: impl FnMut() -> bool) -> io::Result<(File, u64)> {
-        let (mut count, (current, mut durable)) =
-            (0, self.read().zip(self.durable).unwrap_or_default());
+        let mut count = 0;
+        let (current, mut durable) = self.read().zip(self.durable).unwrap_or_default();
         durable.resize(current.len(), 0);
         for (index, (old, new)) in durable.chunks(PAGE).zip(current.chunks(PAGE)).enumerate() {
             if old != new && is_lost() {
@@ -112,7 +112,8 @@ impl PageCache {
     /// Records a write before it is executed.
     pub fn record(&mut self, file: &File, offset: u64, length: u64, time: u64) -> io::Result<()> {
         let metadata = file.metadata()?;
-        let (inode, old_size) = (metadata.ino(), metadata.len());
+        let inode = metadata.ino();
+        let old_size = metadata.len();
         let previous = self.dirty.remove(&inode).filter(|it| it.bytes < DIRTY_BYTES_MAX);
         if length > TRANSFER_MAX || self.mapped.contains_key(&inode) {
             return Ok(());
@@ -204,7 +205,8 @@ impl PageCache {
             if !has_expired(it.time) {
                 return true;
             }
-            (it.durable, it.time) = (it.read(), now);
+            it.durable = it.read();
+            it.time = now;
             it.file.metadata().is_ok_and(|it| it.nlink() > 0)
         });
         let times = self

@@ -48,8 +48,8 @@ impl Network {
         file: Descriptor,
         status: &Stat,
     ) -> Option<Outcome> {
-        let ((number, [_, second, third, fourth, fifth, _]), inode) =
-            (thread.call(), status.st_ino);
+        let (number, [_, second, third, fourth, fifth, _]) = thread.call();
+        let inode = status.st_ino;
         // Small writes fill a pair much sooner than a TCP buffer.
         if is_write(number) && !file.is_ready(POLLOUT) {
             self.pump();
@@ -126,12 +126,9 @@ impl Network {
         if socket.flow.local.port() != 0 {
             return Ok(socket.flow.local);
         }
-        let (is_udp, shares) = (
-            socket.phase == Phase::Datagram,
-            socket.option(SOL_SOCKET, SO_REUSEPORT).is_some()
-                || socket.phase == Phase::Datagram
-                    && socket.option(SOL_SOCKET, SO_REUSEADDR).is_some(),
-        );
+        let is_udp = socket.phase == Phase::Datagram;
+        let shares = socket.option(SOL_SOCKET, SO_REUSEPORT).is_some()
+            || socket.phase == Phase::Datagram && socket.option(SOL_SOCKET, SO_REUSEADDR).is_some();
         if !address.ip().is_unspecified() && !self.is_local(address) {
             return Err(EADDRNOTAVAIL);
         }
@@ -179,7 +176,8 @@ impl Network {
     }
 
     fn connect(&mut self, thread: &Thread, inode: u64, file: &Descriptor) -> Result {
-        let (socket, peer) = (self.socket(inode)?, read_address(thread, thread.call().1[1]));
+        let socket = self.socket(inode)?;
+        let peer = read_address(thread, thread.call().1[1]);
         match socket.phase {
             Phase::Connecting => Err(EALREADY),
             Phase::Connected => DONE,
@@ -204,7 +202,8 @@ impl Network {
             Phase::Unconnected => {
                 let flow = self.route(inode, peer?)?;
                 let socket = self.socket(inode)?;
-                (socket.flow, socket.phase) = (flow, Phase::Connecting);
+                socket.flow = flow;
+                socket.phase = Phase::Connecting;
                 let _ = rustix::net::send(file, &FILLER, SendFlags::DONTWAIT | SendFlags::NOSIGNAL);
                 self.send(flow, FlowEvent::Connect);
                 Err(EINPROGRESS)
@@ -273,7 +272,8 @@ fn create_pair(thread: &Thread, socket: &mut Socket, flags: c_int) -> Result<i64
         // The kernel doubles the value.
         sockopt::set_socket_send_buffer_size(end, BUFFER_SIZE / 2).or(Err(ENOBUFS))?;
     }
-    (socket.inode, socket.far_end) = (fstat(near_end).or(Err(EBADF))?.st_ino, Some(far_end));
+    socket.inode = fstat(near_end).or(Err(EBADF))?.st_ino;
+    socket.far_end = Some(far_end);
     Ok((pair as c_int).into())
 }
 
@@ -292,7 +292,8 @@ fn receive_datagram(thread: &Thread, socket: &mut Socket, file: &Descriptor) -> 
     let Some((flow, bytes)) = socket.pending.front() else {
         return if file.is_ready(POLLIN) { DONE } else { Err(EAGAIN) };
     };
-    let (transfer, length) = (Transfer::of(thread), bytes.len());
+    let transfer = Transfer::of(thread);
+    let length = bytes.len();
     let copied = length.min(transfer.length() as usize);
     transfer.scatter(thread, bytes);
     write_address(thread, transfer.peer, flow.peer)?;
@@ -317,7 +318,8 @@ fn take_error(socket: &mut Socket, file: &Descriptor) -> c_int {
 
 fn get_option(thread: &Thread, socket: &mut Socket, file: &Descriptor) -> Result {
     let [_, level, name, address, length, _] = thread.call().1;
-    let (key, is_udp) = ((level as c_int, name as c_int), socket.phase == Phase::Datagram);
+    let key = (level as c_int, name as c_int);
+    let is_udp = socket.phase == Phase::Datagram;
     let default = match key {
         (SOL_SOCKET, SO_ERROR) => take_error(socket, file),
         (SOL_SOCKET, SO_DOMAIN) => AF_INET,

@@ -29,10 +29,8 @@ impl Entry {
     pub fn find(root: &File, path: &Path) -> io::Result<Entry> {
         let (parent, name) =
             path.parent().zip(path.file_name()).ok_or(io::ErrorKind::InvalidInput)?;
-        let (flags, scope) = (
-            OFlags::PATH | OFlags::DIRECTORY | OFlags::CLOEXEC,
-            ResolveFlags::IN_ROOT | ResolveFlags::NO_XDEV,
-        );
+        let flags = OFlags::PATH | OFlags::DIRECTORY | OFlags::CLOEXEC;
+        let scope = ResolveFlags::IN_ROOT | ResolveFlags::NO_XDEV;
         // The kernel refuses to resolve `..` during any rename on the host.
         let open = || openat2(root, parent, flags, Mode::empty(), scope);
         let result =
@@ -48,7 +46,8 @@ impl Entry {
 
 /// Returns the path on a machine of the target of a link in `/proc`.
 pub fn machine_path(root: &File, link: &Path) -> io::Result<PathBuf> {
-    let (root, target) = (fs::read_link(path_of(root))?, fs::read_link(link)?);
+    let root = fs::read_link(path_of(root))?;
+    let target = fs::read_link(link)?;
     Ok(Path::new("/").join(target.strip_prefix(root).unwrap_or(&target)))
 }
 
@@ -70,7 +69,8 @@ pub fn list(base: &Path, path: &Path) -> io::Result<Vec<(PathBuf, Metadata)>> {
 
 /// Creates a copy of a file. Blocks of zeros occupy no memory.
 pub fn copy_file(source: &File, target: &Path) -> io::Result<()> {
-    let (metadata, copy) = (source.metadata()?, File::create_new(target)?);
+    let metadata = source.metadata()?;
+    let copy = File::create_new(target)?;
     let mut buffer = vec![0; BLOCK];
     for offset in (0..metadata.len()).step_by(BLOCK) {
         let block = &mut buffer[..BLOCK.min((metadata.len() - offset) as usize)];
@@ -85,10 +85,13 @@ pub fn copy_file(source: &File, target: &Path) -> io::Result<()> {
 
 /// Copies the entries of one root that another lacks. Returns the new inode of each old one.
 pub fn copy_tree(from: &File, to: &File) -> io::Result<BTreeMap<u64, u64>> {
-    let (from, to) = (path_of(from), path_of(to));
-    let (entries, mut copies) = (list(&from, Path::new("."))?, BTreeMap::new());
+    let from = path_of(from);
+    let to = path_of(to);
+    let entries = list(&from, Path::new("."))?;
+    let mut copies = BTreeMap::new();
     for (path, metadata) in &entries {
-        let (source, target) = (from.join(path), to.join(path));
+        let source = from.join(path);
+        let target = to.join(path);
         match target.symlink_metadata() {
             Ok(existing) if existing.file_type() == metadata.file_type() => continue,
             Ok(_) => {

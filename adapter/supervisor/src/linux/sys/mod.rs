@@ -128,7 +128,8 @@ impl Tid {
     /// Reads the thread's memory. Unmapped bytes are zero.
     pub fn read(self, address: u64, length: usize) -> Vec<u8> {
         let mut bytes = vec![0_u8; length];
-        let (local, remote) = (span(bytes.as_mut_ptr(), length), span(address as _, length));
+        let local = span(bytes.as_mut_ptr(), length);
+        let remote = span(address as _, length);
         // SAFETY: `local` describes `bytes`. `remote` refers to another address space.
         unsafe { libc::process_vm_readv(self.0, &local, 1, &remote, 1, 0) };
         bytes

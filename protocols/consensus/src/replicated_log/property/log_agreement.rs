@@ -60,7 +60,8 @@ impl<C: Payload> Log<C> {
         let new = || (command.clone(), node, Ignored(cx.moment));
         let (known, other, at) = self.committed.entry(index).or_insert_with(new);
         if known != command {
-            let (new_command, known_command) = (summary(command), summary(known));
+            let new_command = summary(command);
+            let known_command = summary(known);
             let description = format!(
                 "{} committed {new_command} at index {index}, where {} committed {known_command}",
                 node.named(),
@@ -95,7 +96,8 @@ impl<C: Payload> Log<C> {
         command: &C,
     ) -> Result<(), Violation> {
         let skipped = |skipper: NodeId, index, command: &C, other: NodeId, before| {
-            let (command, nodes) = (summary(command), [skipper, other]);
+            let command = summary(command);
+            let nodes = [skipper, other];
             let description = format!(
                 "{} skipped index {index}, where {} committed {command}",
                 skipper.named(),

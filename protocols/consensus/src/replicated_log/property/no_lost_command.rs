@@ -45,7 +45,8 @@ pub(super) fn no_lost_command<C: Payload>() -> impl Checker<ReplicatedLog<C>> {
         },
         |(command, _), obligation, status| {
             let status = status.describe("was committed", "was never committed");
-            let (node, command) = (obligation.node.named(), summary(command));
+            let node = obligation.node.named();
+            let command = summary(command);
             format!("{node} submitted {command}, which {status}").into()
         },
     )

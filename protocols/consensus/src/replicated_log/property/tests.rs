@@ -30,7 +30,8 @@ fn violated(steps: &[Step]) -> Vec<&'static str> {
     for info in ASSERTABLE.iter().filter(|it| it.name != "log_convergence") {
         let mut property: Box<dyn Property<Port>> =
             checker(info.name, 2).expect("every assertable property has a checker");
-        let (mut moment, mut holds) = (Moment { at: SimTime::ZERO, event: 0 }, true);
+        let mut moment = Moment { at: SimTime::ZERO, event: 0 };
+        let mut holds = true;
         for step in steps {
             moment.event += 1;
             let (request, indication);

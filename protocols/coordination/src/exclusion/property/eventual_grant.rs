@@ -64,7 +64,8 @@ impl<P: Exclusive> Property<P> for EventualGrant {
 
     fn finish(&mut self, end: &RunEnd) -> CheckResult {
         let wording = P::WORDING;
-        let (requested, granted) = (wording.requested, wording.acquired_short);
+        let requested = wording.requested;
+        let granted = wording.acquired_short;
         let held = CheckResult::held(self.grants, wording.noun);
         self.waiting.finish(end, "", held, |node, _, status| {
             let node = node.named();

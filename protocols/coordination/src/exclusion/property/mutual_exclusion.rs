@@ -22,8 +22,11 @@ pub(crate) fn mutual_exclusion<P: Exclusive>() -> impl Checker<P> {
             {
                 cx.count();
                 if let Some((holder, since)) = holders.iter().find(|(holder, _)| **holder != node) {
-                    let (new, old, wording) = (node.named(), holder.named(), P::WORDING);
-                    let (acquired, held) = (wording.acquired, wording.held);
+                    let new = node.named();
+                    let old = holder.named();
+                    let wording = P::WORDING;
+                    let acquired = wording.acquired;
+                    let held = wording.held;
                     let message = format!("{new} {acquired} while {old} {held}");
                     return cx.conflict(since.0, &[*holder, node], message);
                 }

@@ -61,7 +61,8 @@ fn warm_exchange_takes_two_segments_and_no_timer_effects() {
     let mut net = connected(|_| ());
     net.write(CLIENT, 0, 0, Some(0));
     net.run_for(10);
-    let (segments, timer_effects) = (net.sent.len(), net.timer_effects);
+    let segments = net.sent.len();
+    let timer_effects = net.timer_effects;
     net.write(CLIENT, 0, 100, Some(2));
     net.run_for(10);
     assert_eq!(net.received(CLIENT), [(110, 0), (120, 2)]);
@@ -85,7 +86,8 @@ fn loss_blocks_later_messages_until_the_retransmission() {
     // fewer, RACK also waits for a quarter of a round trip.
     for (messages, delivery_time) in [(1, 335), (3, 118), (4, 115)] {
         let mut net = connected(|_| ());
-        (net.losses, net.echoes) = (1, false);
+        net.losses = 1;
+        net.echoes = false;
         (0..messages).for_each(|msg| net.write(CLIENT, 0, 0, Some(msg)));
         net.run_until_quiescent();
         let expected: Vec<_> = (0..messages).map(|msg| (delivery_time, msg)).collect();
@@ -155,14 +157,16 @@ fn time_wait_holds_the_port_only_if_the_client_closes_first() {
 fn stopped_reader_blocks_the_sender() {
     let mut net =
         connected(|it| (it.window, it.user_timeout) = (4096, Some(SimDuration::from_secs(1))));
-    (net.reads[SERVER], net.echoes) = (false, false);
+    net.reads[SERVER] = false;
+    net.echoes = false;
     (0..20).for_each(|msg| net.write(CLIENT, 0, 1000, Some(msg)));
     net.request(CLIENT, Flush(id(0)));
     net.run_for(10_000);
     assert_eq!((net.received(SERVER).len(), net.events[CLIENT].len()), (1, 1));
     assert!(net.nodes[CLIENT].marks().contains(&"tcp_zero_window"));
     // The window update is lost, so a probe discovers the open window.
-    (net.reads[SERVER], net.losses) = (true, 1);
+    net.reads[SERVER] = true;
+    net.losses = 1;
     net.request(SERVER, Read(id(0)));
     net.run_until_quiescent();
     assert_eq!(net.received(SERVER).len(), 20);
@@ -235,7 +239,8 @@ fn third_node_cannot_affect_a_connection() {
     let mut net = connected(|_| ());
     let token = Token { incarnation: 0, number: 0 };
     for control in [Control::Rst(id(0), Some(token)), Control::Fin(id(0), token)] {
-        let (from, msg) = (NodeId(2), Segment::Control(control));
+        let from = NodeId(2);
+        let msg = Segment::Control(control);
         net.nodes[SERVER].indication(Arrival { from, msg });
         assert_eq!(net.nodes[SERVER].layer.connection_count(), 1);
     }

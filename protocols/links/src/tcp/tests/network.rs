@@ -71,7 +71,8 @@ impl Network {
     pub(super) fn restart(&mut self, node: usize) {
         self.nodes[node] = boot(self.settings, node, 1);
         self.nodes[node].advance(SimDuration::from_millis(self.now));
-        (self.timers[node], self.is_down[node]) = (None, false);
+        self.timers[node] = None;
+        self.is_down[node] = false;
     }
 
     pub(super) fn request(&mut self, node: usize, request: SocketRequest<u32>) {
@@ -80,7 +81,8 @@ impl Network {
     }
 
     pub(super) fn connect(&mut self, number: u32) {
-        let (connection, to) = (id(number), NODES[SERVER]);
+        let connection = id(number);
+        let to = NODES[SERVER];
         self.request(CLIENT, SocketRequest::Connect { connection, to });
     }
 

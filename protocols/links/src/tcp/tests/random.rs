@@ -20,11 +20,14 @@ fn streams_are_delivered_exactly_once_and_in_order() {
             window: rng.random_range(4096..20_000),
             ..TcpSettings::DEFAULT
         });
-        (net.rng, net.is_faulty, net.echoes) = (rng.clone(), true, false);
+        net.rng = rng.clone();
+        net.is_faulty = true;
+        net.echoes = false;
         (0..CONNECTIONS).for_each(|number| net.connect(number));
         let mut written = Vec::new();
         for msg in 0..100 {
-            let (node, number) = (rng.random_range(0..2), rng.random_range(0..CONNECTIONS));
+            let node = rng.random_range(0..2);
+            let number = rng.random_range(0..CONNECTIONS);
             let accepted = SocketEvent::Accepted(id(number));
             if node == CLIENT || net.events[SERVER].iter().any(|(_, it)| *it == accepted) {
                 let max_padding = [1, 2000, 30_000][rng.random_range(0..3)];
@@ -58,7 +61,8 @@ fn streams_are_delivered_exactly_once_and_in_order() {
         assert_eq!(received, written, "seed {seed}");
 
         // Closing one end frees both. Only the first FIN is lost, because FINs have a retry limit.
-        (net.is_faulty, net.losses) = (false, 1);
+        net.is_faulty = false;
+        net.losses = 1;
         for number in 0..CONNECTIONS {
             net.request(rng.random_range(0..2), SocketRequest::Close(id(number)));
         }

@@ -101,7 +101,8 @@ impl ProtocolSpec for InSyncReplicasSettings {
     }
 
     fn fault_assumptions(&self, _: u32) -> FaultAssumptions {
-        let (brokers, needed) = (self.brokers, self.min_insync_replicas);
+        let brokers = self.brokers;
+        let needed = self.min_insync_replicas;
         let tolerance = if self.acks != Acks::All || needed < 2 {
             FaultTolerance::ALL_RESTART
         } else {
@@ -159,7 +160,8 @@ impl InSyncReplicasSettings {
         if !reader.has_nodes_excluding("the controller", "brokers", brokers)
             || !reader.has_nodes_excluding("the controller and the brokers", "consumers", total)
         {
-            (self.brokers, self.consumers) = (1, 1);
+            self.brokers = 1;
+            self.consumers = 1;
         } else if self.acks == Acks::All && self.min_insync_replicas > self.brokers {
             let title = "`min_in_sync` exceeds the number of brokers, so no record can be accepted";
             reader.error(

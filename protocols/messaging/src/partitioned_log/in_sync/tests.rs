@@ -87,7 +87,9 @@ fn receive_replication(
 const ID: MessageId = MessageId::in_first_incarnation(PRODUCER, 0);
 
 fn record() -> JournalEntry {
-    let (id, key, version) = (ID, Text::from("ann"), 1);
+    let id = ID;
+    let key = Text::from("ann");
+    let version = 1;
     let body = MessageBody(0);
     let record = LogRecord { id, key, version, body };
     JournalEntry { epoch: 1, change: LogChange::Appended(0, record) }
@@ -100,7 +102,8 @@ fn receive_publish(harness: &mut TestHarness<TestServer>) -> Vec<(NodeId, Messag
 }
 
 fn accepted_confirm() -> (NodeId, Message) {
-    let (id, status) = (ID, ConfirmStatus::Accepted);
+    let id = ID;
+    let status = ConfirmStatus::Accepted;
     let confirm = ProducerMessage::Confirm { id, status };
     (PRODUCER, Either::Left(Either::Left(confirm)))
 }
@@ -187,7 +190,8 @@ fn follower_truncates_diverged_changes() {
         [],
         "an append that leaves a gap is ignored"
     );
-    let (epoch, new_len) = (1, 0);
+    let epoch = 1;
+    let new_len = 0;
     let truncate = |fetched_at| ReplicationMessage::Truncate { epoch, new_len, fetched_at };
     let stale_response = receive_replication(&mut harness, LEADER, truncate((1, 0)));
     assert_eq!(stale_response, [], "a Truncate for an outdated fetch should be ignored");
@@ -248,7 +252,8 @@ fn periodic_flush_confirms_before_writing() {
         let is_write = |effect: &&Effect<TestServer>| matches!(effect, Effect::Persist(_));
         effects.iter().filter(is_write).count()
     };
-    let (id, publish) = (ID, Publish::with_key("ann"));
+    let id = ID;
+    let publish = Publish::with_key("ann");
     let msg = Either::Left(Either::Left(ProducerMessage::Publish { id, publish }));
     let effects = harness.receive(PRODUCER, msg);
     let (to, confirm) = accepted_confirm();

@@ -21,12 +21,14 @@ const PUBLISHER: NodeId = NodeId(3);
 const SUBSCRIBER: NodeId = NodeId(1);
 
 fn published(seq: u32, topic: &str) -> (NodeId, Indication) {
-    let (id, topic) = (MessageId::in_first_incarnation(PUBLISHER, seq), Topic::from(topic));
+    let id = MessageId::in_first_incarnation(PUBLISHER, seq);
+    let topic = Topic::from(topic);
     (PUBLISHER, Indication::Published { id, topic })
 }
 
 fn notified(seq: u32, topic: &str) -> (NodeId, Indication) {
-    let (id, topic) = (MessageId::in_first_incarnation(PUBLISHER, seq), Topic::from(topic));
+    let id = MessageId::in_first_incarnation(PUBLISHER, seq);
+    let topic = Topic::from(topic);
     (SUBSCRIBER, Indication::Notified { id, topic })
 }
 
@@ -53,7 +55,8 @@ fn violated(history: &[(NodeId, Indication)]) -> Vec<&'static str> {
 
 #[test]
 fn each_violation_is_detected_only_by_its_checker() {
-    let (event, notification) = (published(0, "a/b"), notified(0, "a/b"));
+    let event = published(0, "a/b");
+    let notification = notified(0, "a/b");
     let valid = [event.clone(), published(1, "b"), notification.clone()];
     assert_eq!(violated(&valid), [""; 0]);
     let missed = violated(slice::from_ref(&event));
@@ -66,7 +69,8 @@ fn each_violation_is_detected_only_by_its_checker() {
 
 #[test]
 fn reported_miss_violates_only_every_subscriber_notified() {
-    let (id, node) = (MessageId::in_first_incarnation(PUBLISHER, 0), SUBSCRIBER);
+    let id = MessageId::in_first_incarnation(PUBLISHER, 0);
+    let node = SUBSCRIBER;
     let miss_report = (PUBLISHER, Indication::Missed { id, node });
     let missed = violated(&[published(0, "a/b"), miss_report]);
     assert_eq!(missed, ["every_subscriber_notified"]);
@@ -90,9 +94,11 @@ fn unsubscribe_waives_only_events_without_another_subscription() {
 #[test]
 fn pending_unsubscribe_overrides_late_confirmation() {
     let pattern = || TopicFilter("a".into());
-    let (subscribe, unsubscribe) = (Request::Subscribe(pattern()), Request::Unsubscribe(pattern()));
+    let subscribe = Request::Subscribe(pattern());
+    let unsubscribe = Request::Unsubscribe(pattern());
     let unsubscribed = (SUBSCRIBER, Indication::Unsubscribed(pattern()));
-    let (confirmed, event) = (subscribed("a"), published(0, "a"));
+    let confirmed = subscribed("a");
+    let event = published(0, "a");
     let early = [
         requested(&subscribe),
         requested(&unsubscribe),

@@ -91,7 +91,8 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
     ) {
         let queues =
             targets.iter().map(|queue| (queue_number(*queue), self.expiry_time(*queue, fx)));
-        let (queues, first_offset) = (queues.collect(), self.store.next_offset());
+        let queues = queues.collect();
+        let first_offset = self.store.next_offset();
         self.remove(offset, QueueChange::Moved { offset, queues, deaths }, fx);
         for offset in first_offset..self.store.next_offset() {
             self.add_to_queue(offset, fx);

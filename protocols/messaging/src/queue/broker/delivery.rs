@@ -218,7 +218,8 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
         let mut grown_queues = Vec::new();
         for &offset in offsets {
             if let Some(stored) = self.store.messages.get(&offset) {
-                let (queue, failures) = (queue_index(stored.id), stored.failures + 1);
+                let queue = queue_index(stored.id);
+                let failures = stored.failures + 1;
                 let settings = &self.settings.queues[queue];
                 let max_attempts = settings.max_attempts.or(self.settings.max_attempts);
                 if max_attempts.is_some_and(|max| failures >= max) {

@@ -166,7 +166,8 @@ impl<Q: AtLeast<FairLoss>> Broker<Q> {
                 self.has_capacity(queue, added)
             });
             let replayed_offsets = replayed_offsets.collect();
-            let (expires_at, first) = (self.expiry_time(queue, fx), self.store.next_offset());
+            let expires_at = self.expiry_time(queue, fx);
+            let first = self.store.next_offset();
             self.write(QueueChange::Replayed { id, offsets: replayed_offsets, expires_at }, fx);
             for offset in first..self.store.next_offset() {
                 self.add_to_queue(offset, fx);

@@ -283,7 +283,8 @@ impl<Q: AtLeast<FairLoss>> Protocol for Consumer<Q> {
                 {
                     self.report_processed(last, true, fx);
                 }
-                let (disk, incarnation) = (boot.disk.outbox, boot.incarnation);
+                let disk = boot.disk.outbox;
+                let incarnation = boot.incarnation;
                 self.run_producer(Event::Boot(Boot { disk, incarnation }), fx);
             }
             Event::Request(never) => match never {},
@@ -374,7 +375,8 @@ fn check_bounded_buffer<Q: AtLeast<FairLoss>>(
             && let Some(prefetch) = consumer.settings.prefetch
             && consumer.buffered_count() > prefetch as usize
         {
-            let (node, buffered) = (process.node.named(), consumer.buffered_count());
+            let node = process.node.named();
+            let buffered = consumer.buffered_count();
             return Err(format!(
                 "{node} holds {buffered} messages, but its prefetch limit is {prefetch}"
             ));
@@ -392,7 +394,8 @@ impl<Q: AtLeast<FairLoss>> Consumer<Q> {
     /// Polls for a message. The poll also goes to the mirror, because the consumer does not know which broker serves
     /// the queues.
     fn poll(&mut self, polling: PollSettings, fx: &mut impl Effects<Self>) {
-        let (incarnation, number) = (self.incarnation, self.poll_count);
+        let incarnation = self.incarnation;
+        let number = self.poll_count;
         self.poll_count += 1;
         let brokers = [Some(self.settings.broker), self.settings.mirror];
         for broker in brokers.into_iter().flatten() {
@@ -413,7 +416,8 @@ impl<Q: AtLeast<FairLoss>> Consumer<Q> {
     }
 
     fn on_delivery(&mut self, from: NodeId, delivery: Delivery, fx: &mut impl Effects<Self>) {
-        let (incarnation, tag) = (delivery.incarnation, delivery.delivery_tag);
+        let incarnation = delivery.incarnation;
+        let tag = delivery.delivery_tag;
         if incarnation < self.broker_incarnation
             || !self.seen_tags.insert_bounded(incarnation, tag, MAX_TRACKED_AFTER_GAP)
         {
@@ -489,7 +493,8 @@ impl<Q: AtLeast<FairLoss>> Consumer<Q> {
         let Some(distribution) = &self.settings.processing_time else {
             return self.finish_processing(&delivery, &[], fx);
         };
-        let (processing_time, now) = (fx.draw("work", distribution), fx.monotonic());
+        let processing_time = fx.draw("work", distribution);
+        let now = fx.monotonic();
         if self.buffer.is_empty() {
             self.started_at = now;
         }

@@ -65,10 +65,12 @@ impl<Q: AtLeast<FairLoss>> Consumer<Q> {
         let Some(producer) = &mut self.producer else {
             return;
         };
-        let (effects, env) = (Vec::new(), fx.env());
+        let effects = Vec::new();
+        let env = fx.env();
         let mut buffer = EffectBuffer { effects, env };
         producer.on(event, &mut buffer);
-        let (mut is_committed, mut is_rejected) = (false, false);
+        let mut is_committed = false;
+        let mut is_rejected = false;
         for effect in buffer.effects {
             is_rejected |= matches!(effect, Effect::Indicate(MessageEvent::Rejected(_)));
             let is_commit = matches!(effect, Effect::Persist(OutboxWrite::Changed { .. }));

@@ -80,7 +80,8 @@ fn two_missed_heartbeats_requeue_all_unacked_messages() {
 /// processed.
 fn confirm_points(confirm_mode: ConfirmMode, transient: bool) -> [bool; 3] {
     let mut harness = broker(BrokerSettings { confirm_mode, transient, ..settings() });
-    let (offset, id) = (0, id(0));
+    let offset = 0;
+    let id = id(0);
     let is_confirmed = |effects: Vec<Effect<TestBroker>>| {
         confirm_status(&effects) == Some(ConfirmStatus::Accepted)
     };
@@ -138,14 +139,16 @@ fn primary_confirms_after_mirror_acknowledges() {
 #[test]
 fn mirror_takes_over_after_three_missed_pings() {
     let mut mirror = mirrored_broker(4);
-    let (number, change) = (0, accepted_change(0));
+    let number = 0;
+    let change = accepted_change(0);
     receive_mirror_message(&mut mirror, 0, MirrorMessage::Replicate { number, change });
     for _ in 0..2 {
         assert_eq!(mirror.timer(BrokerTimer::Mirror).effects().len(), 2);
     }
     let failover = mirror.timer(BrokerTimer::Mirror).effects();
     assert_eq!(deliveries(&failover), [(1, 0, 1)]);
-    let (number, change) = (1, accepted_change(1));
+    let number = 1;
+    let change = accepted_change(1);
     let on_stale_change =
         receive_mirror_message(&mut mirror, 0, MirrorMessage::Replicate { number, change });
     let msg = Either::Right(ConsumerMessage::Mirror(MirrorMessage::TakenOver));

@@ -60,7 +60,8 @@ fn each_bound_queue_gets_a_copy() {
         (on_duplicate.len(), confirm_status(&on_duplicate)),
         (1, Some(ConfirmStatus::Accepted))
     );
-    let (offset, id) = (0, id(0).in_queue(1));
+    let offset = 0;
+    let id = id(0).in_queue(1);
     harness.receive(NodeId(1), Either::Right(ConsumerMessage::Ack { offset, id }));
     assert_eq!(harness.layer.depth(), 1, "the other copy is not acknowledged");
 }
@@ -96,7 +97,8 @@ fn dead_letters_go_to_the_configured_target() {
     let dead_letter_to = |target| {
         let mut harness = broker(exchange_settings(Some(target)));
         receive_publish(&mut harness, 0, publish("a"));
-        let (offset, id) = (0, id(0).in_queue(1));
+        let offset = 0;
+        let id = id(0).in_queue(1);
         let effects =
             harness.receive(NodeId(1), Either::Right(ConsumerMessage::Nack { offset, id }));
         assert_eq!(harness.layer.depth(), 1);
@@ -111,10 +113,12 @@ fn dead_letters_go_to_the_configured_target() {
 fn replay_returns_dead_letters_to_source_queue() {
     let mut harness = broker(exchange_settings(Some("c")));
     receive_publish(&mut harness, 0, publish("a"));
-    let (offset, id) = (0, id(0).in_queue(1));
+    let offset = 0;
+    let id = id(0).in_queue(1);
     harness.receive(NodeId(1), Either::Right(ConsumerMessage::Nack { offset, id }));
     let mut request_replay = || {
-        let (id, replay) = (super::id(1), Replay::for_all_groups(0));
+        let id = super::id(1);
+        let replay = Replay::for_all_groups(0);
         let replay = Either::Left(ProducerMessage::Replay { id, replay });
         deliveries(&harness.receive(PRODUCER, replay))
     };
@@ -132,13 +136,15 @@ fn acknowledged_request_enqueues_a_reply() {
     let reply_to = Text::from("c");
     let properties = MessageProperties { reply_to, ..MessageProperties::default() };
     receive_publish(&mut harness, 0, publish_with("a", properties));
-    let (offset, request) = (0, id(0).in_queue(1));
+    let offset = 0;
+    let request = id(0).in_queue(1);
     let ack = ConsumerMessage::Ack { offset, id: request };
     let on_ack = harness.receive(NodeId(1), Either::Right(ack));
     let queues = vec![(3, None)];
     let move_write = Effect::Persist(QueueChange::Moved { offset, queues, deaths: vec![] });
     assert!(on_ack.contains(&move_write));
-    let (offset, id) = (1, id(0).in_queue(3));
+    let offset = 1;
+    let id = id(0).in_queue(3);
     let msg = Either::Left(ProducerMessage::Reply { offset, id });
     assert!(on_ack.contains(&send(PRODUCER, msg)));
     harness.receive(PRODUCER, Either::Left(ProducerMessage::ReplyAck { offset, id }));

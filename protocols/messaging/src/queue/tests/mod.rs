@@ -178,7 +178,8 @@ fn message_is_dead_lettered_after_max_attempts() {
     let on_last_nack = harness.receive(NodeId(2), nack(0));
     assert_eq!(removals(&on_last_nack), [(0, RemovalReason::DeadLettered)]);
     assert!(on_last_nack.contains(&Effect::Persist(QueueChange::DeadLettered(0))));
-    let (id, replay) = (id(1), Replay::for_all_groups(0));
+    let id = id(1);
+    let replay = Replay::for_all_groups(0);
     let msg = Either::Left(ProducerMessage::Replay { id, replay });
     let on_replay = harness.receive(PRODUCER, msg.clone());
     assert_eq!(deliveries(&on_replay), [(1, 0, 1)], "the attempt count is reset");
@@ -203,7 +204,8 @@ fn replay_requeues_dead_letters_up_to_capacity() {
     receive_publish(&mut harness, 3, publish(""));
     receive_publish(&mut harness, 4, publish(""));
     harness.advance(SimDuration::from_millis(300));
-    let (id, replay) = (id(5), Replay::for_all_groups(0));
+    let id = id(5);
+    let replay = Replay::for_all_groups(0);
     let msg = Either::Left(ProducerMessage::Replay { id, replay });
     harness.receive(PRODUCER, msg);
     assert_eq!(harness.layer.depth(), 3, "only one of three dead letters fits");
@@ -220,7 +222,8 @@ fn replay_requeues_dead_letters_up_to_capacity() {
 fn ack_with_mismatched_id_is_ignored() {
     let mut harness = broker(settings());
     receive_publish(&mut harness, 5, publish(""));
-    let (offset, id) = (0, id(4));
+    let offset = 0;
+    let id = id(4);
     for response in [ConsumerMessage::Ack { offset, id }, ConsumerMessage::Nack { offset, id }] {
         assert_eq!(harness.receive(NodeId(1), Either::Right(response)), []);
     }
@@ -502,7 +505,8 @@ fn process_new_version(policy: UnknownVersionPolicy, release: u32) -> [usize; 2]
         unknown_version: Some(policy),
         ..consumer_settings(AckMode::AfterProcessing, false)
     }));
-    let (disk, incarnation) = (ConsumerStorage::default(), release - 1);
+    let disk = ConsumerStorage::default();
+    let incarnation = release - 1;
     harness.boot_with(Boot { disk, incarnation });
     let mut version_2 = deliver(0, 0, 7);
     if let Either::Right(ConsumerMessage::Deliver(delivery)) = &mut version_2.msg {

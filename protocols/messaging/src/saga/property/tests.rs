@@ -18,7 +18,8 @@ const fn saga(seq: u32) -> SagaId {
 }
 
 const fn begun(seq: u32) -> (NodeId, SagaEvent) {
-    let (saga, steps) = (saga(seq), 2);
+    let saga = saga(seq);
+    let steps = 2;
     (COORDINATOR, SagaEvent::Started { saga, steps })
 }
 
@@ -45,8 +46,8 @@ fn violated(history: &[(NodeId, SagaEvent)]) -> Vec<&'static str> {
 
 #[test]
 fn each_violation_is_detected_only_by_its_checker() {
-    let (commit, abort) =
-        (ended(0, TransactionOutcome::Commit), ended(0, TransactionOutcome::Abort));
+    let commit = ended(0, TransactionOutcome::Commit);
+    let abort = ended(0, TransactionOutcome::Abort);
     let both = [begun(0), done(1, 0), done(2, 0)];
     let with = |rest: &[(NodeId, SagaEvent)]| violated(&[&both[..], rest].concat());
     assert_eq!(with(&[commit]), [""; 0]);
@@ -63,8 +64,10 @@ fn each_violation_is_detected_only_by_its_checker() {
 
 #[test]
 fn rejection_caused_by_compensated_step_violates_isolation() {
-    let (first, second) = ([begun(0), done(1, 0)], [begun(1), refused(1, 1)]);
-    let (ends, aborts) = (ended(1, TransactionOutcome::Abort), ended(0, TransactionOutcome::Abort));
+    let first = [begun(0), done(1, 0)];
+    let second = [begun(1), refused(1, 1)];
+    let ends = ended(1, TransactionOutcome::Abort);
+    let aborts = ended(0, TransactionOutcome::Abort);
     let rollback = [refused(2, 0), compensated(1, 0), aborts, ends];
     let dirty = [&first[..], &second, &rollback].concat();
     assert_eq!(violated(&dirty), ["isolation"]);
@@ -74,15 +77,16 @@ fn rejection_caused_by_compensated_step_violates_isolation() {
 
 #[test]
 fn a_saga_cannot_change_its_outcome() {
-    let (commit, abort) =
-        (ended(0, TransactionOutcome::Commit), ended(0, TransactionOutcome::Abort));
+    let commit = ended(0, TransactionOutcome::Commit);
+    let abort = ended(0, TransactionOutcome::Abort);
     assert_eq!(violated(&[begun(0), abort, abort]), [""; 0]);
     assert_eq!(violated(&[begun(0), abort, commit]), ["all_or_nothing"]);
 }
 
 #[test]
 fn isolation_counts_a_step_that_is_first_reported_in_a_recovery() {
-    let (service, compensation) = (NodeId(1), SagaEvent::Compensated(saga(0)));
+    let service = NodeId(1);
+    let compensation = SagaEvent::Compensated(saga(0));
     let observations = [
         (0, Observation::Crashed(service)),
         (1, Observation::Recovered(service)),

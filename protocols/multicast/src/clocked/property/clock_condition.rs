@@ -82,8 +82,10 @@ fn violated_by<P: Payload, T: Timestamp>(
     new: &StampedEvent<P, T>,
     before: bool,
 ) -> Violation {
-    let (one, two) = (summary(&old.indication), summary(&new.indication));
-    let (old, new) = (old.node, new.node);
+    let one = summary(&old.indication);
+    let two = summary(&new.indication);
+    let old = old.node;
+    let new = new.node;
     let message = match before {
         true => format!(
             "{}: {one}, happened before {}: {two}, but the timestamps do not reflect that",
@@ -131,7 +133,8 @@ impl<P: Payload, T: Timestamp, G: Guarantee> Property<Clocked<P, T, G>> for Cloc
             0 => String::new(),
             pairs => format!(", of which {pairs} look ordered"),
         };
-        let (ordered, concurrent) = (self.ordered, self.concurrent);
+        let ordered = self.ordered;
+        let concurrent = self.concurrent;
         CheckResult::Held(format!(
             "{events} events: {ordered} pairs in order, {concurrent} concurrent{falsely_ordered}"
         ))

@@ -101,9 +101,11 @@ pub(super) fn single_receiver() -> impl Checker<GroupCommunication> {
             && !cx.failures.is_untrusted(sent.0)
         {
             cx.count();
-            let (deliveries, sends) = (ledger.deliveries(&sent, None), ledger.sends(&sent));
+            let deliveries = ledger.deliveries(&sent, None);
+            let sends = ledger.sends(&sent);
             if deliveries > sends {
-                let (sent, sends) = (describe(&sent), pluralize(sends, "send"));
+                let sent = describe(&sent);
+                let sends = pluralize(sends, "send");
                 let deliveries = pluralize(deliveries, "delivery");
                 return cx.violation(&[node], format!("{sent} had {sends}, but {deliveries}"));
             }
@@ -130,7 +132,8 @@ pub(super) fn group_delivery(nodes: u32) -> impl Checker<GroupCommunication> {
                 let count = ledger.deliveries(&sent, receiver);
                 cx.count_if(pending.discharge(&(sent, receiver, count), cx.moment));
             }
-            let (all, failures) = ((0..nodes).map(NodeId), cx.failures);
+            let all = (0..nodes).map(NodeId);
+            let failures = cx.failures;
             let applies = |receiver: Option<NodeId>, involved: &[NodeId]| {
                 let is_correct =
                     |node: &NodeId| failures.is_correct(*node) && !failures.has_crashed(*node);
@@ -200,8 +203,10 @@ pub(super) fn group_order() -> impl Checker<GroupCommunication> {
             if let Some((last, earlier)) = common.insert((node, other), (position, sent.clone())) {
                 cx.count();
                 if position < last {
-                    let (earlier, sent, p, q) =
-                        (describe(&earlier), describe(&sent), node.named(), other.named());
+                    let earlier = describe(&earlier);
+                    let sent = describe(&sent);
+                    let p = node.named();
+                    let q = other.named();
                     let message = format!(
                         "{p} delivered {earlier} before {sent}, and {q} in the opposite order"
                     );

@@ -19,7 +19,8 @@ pub(super) fn unique_coordinator() -> impl Checker<GroupCommunication> {
                 cx.count();
                 let (other, since) = *acting.get_or_insert((node, Ignored(cx.moment)));
                 if other != node {
-                    let (new, old) = (node.named(), other.named());
+                    let new = node.named();
+                    let old = other.named();
                     let message = format!("{new} became the coordinator while {old} was one");
                     return cx.conflict(since.0, &[other, node], message);
                 }

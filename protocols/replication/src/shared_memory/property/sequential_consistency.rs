@@ -155,7 +155,8 @@ impl SequentialConsistency {
             uses.any(|(process, last)| positions[*process] <= *last)
         };
         let mut stack = vec![(vec![0; programs.len()], BTreeMap::<u32, u64>::new())];
-        let (mut visited, mut budget) = (BTreeSet::new(), SEARCH_BUDGET);
+        let mut visited = BTreeSet::new();
+        let mut budget = SEARCH_BUDGET;
         while let Some((mut positions, memory)) = stack.pop() {
             let word = |address| memory.get(&address).copied().unwrap_or(0);
             // A read changes nothing, so executing it as early as possible excludes no interleaving.
@@ -176,14 +177,16 @@ impl SequentialConsistency {
             heads.sort_by_key(|(_, it)| Reverse(it.completion.unwrap_or(usize::MAX)));
             for (process, write) in heads.into_iter().filter(|(_, it)| it.is_write) {
                 // Never overwrite a value that a remaining read needs and no remaining write restores.
-                let (address, old) = (write.address, word(write.address));
+                let address = write.address;
+                let old = word(write.address);
                 if remains((false, address, old), &positions)
                     && !remains((true, address, old), &positions)
                 {
                     continue;
                 }
                 budget = budget.checked_sub(positions.len() + memory.len())?;
-                let (mut positions, mut memory) = (positions.clone(), memory.clone());
+                let mut positions = positions.clone();
+                let mut memory = memory.clone();
                 positions[process] += 1;
                 memory.insert(address, write.value);
                 stack.push((positions, memory));
@@ -206,7 +209,8 @@ mod tests {
             let &[node, kind, address, value] = access.as_bytes() else {
                 panic!("invalid access {access}")
             };
-            let (address, value) = (u32::from(address), u64::from(value - b'0'));
+            let address = u32::from(address);
+            let value = u64::from(value - b'0');
             let (access, completion) = match kind {
                 b'r' => (Access::Read(address), Some(Completion::Value(value))),
                 _ => (Access::Write(address, value), Some(Completion::Written)),

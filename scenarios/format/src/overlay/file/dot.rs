@@ -88,7 +88,8 @@ fn parse_statement(
     parsed: &mut ParsedGraph,
     expanded_edges: &mut usize,
 ) -> Result<(), TopologyError> {
-    let (start, line) = (*cursor, tokens[*cursor].line);
+    let start = *cursor;
+    let line = tokens[*cursor].line;
     let mut chain = vec![parse_endpoint(tokens, cursor)?];
     while tokens.get(*cursor).is_some_and(|token| token.is("--") || token.is("->")) {
         if tokens[*cursor].is("->") != parsed.directed {
@@ -118,7 +119,8 @@ fn parse_statement(
             parsed.ignore_all_but_weight(names);
             let weight = edge_weight(&attrs, line)?;
             for ends in chain.windows(2) {
-                let (sources, targets) = (ends[0].len(), ends[1].len());
+                let sources = ends[0].len();
+                let targets = ends[1].len();
                 if sources > 1 && targets > 1 {
                     *expanded_edges =
                         expanded_edges.saturating_add(sources.saturating_mul(targets));
@@ -173,7 +175,8 @@ fn parse_endpoint(tokens: &[Token], cursor: &mut usize) -> Result<Vec<String>, T
 
 /// Returns the index of every `{` whose matching `}` is followed by an edge operator.
 fn source_groups(tokens: &[Token]) -> BTreeSet<usize> {
-    let (mut open, mut groups) = (Vec::new(), BTreeSet::new());
+    let mut open = Vec::new();
+    let mut groups = BTreeSet::new();
     for (index, token) in tokens.iter().enumerate() {
         if token.is("{") {
             open.push(index);

@@ -103,7 +103,8 @@ fn check_limits(text: &str) -> Result<(), TopologyError> {
         let mut rest = if fragment.starts_with(['!', '?']) { "" } else { fragment };
         let mut attributes = 0;
         while let Some((name, after)) = next_attribute(rest) {
-            (rest, attributes) = (after, attributes + 1);
+            rest = after;
+            attributes = attributes + 1;
             prefixes.extend(name.strip_prefix("xmlns:"));
             if attributes > ATTRIBUTES_MAX {
                 let message = format!(

@@ -27,13 +27,15 @@ pub(super) fn tokenize(text: &str) -> Vec<Token> {
 /// Returns the first `count` tokens of `text`.
 pub(super) fn first_tokens(text: &str, count: usize) -> Vec<Token> {
     let mut tokens = Vec::new();
-    let (mut rest, mut line) = (text, 1);
+    let mut rest = text;
+    let mut line = 1;
     let mut begins_line = true;
     while let Some(first) = rest.chars().next()
         && tokens.len() < count
     {
         let length = if first == '\n' {
-            (line, begins_line) = (line + 1, true);
+            line = line + 1;
+            begins_line = true;
             rest = &rest[1..];
             continue;
         } else if first.is_whitespace() {

@@ -25,7 +25,8 @@ pub(super) fn read(text: &str) -> Result<ParsedGraph, TopologyError> {
     let first = text.lines().map(without_comment).find(|line| !line.trim().is_empty());
     let separator_in = |line: &str| row::find_delimiter(split_attributes(line).0, *b",;\t");
     let separator = first.and_then(separator_in);
-    let (mut is_first, mut width) = (true, None);
+    let mut is_first = true;
+    let mut width = None;
     for (line, content) in (1..).zip(text.lines()) {
         let (content, attributes) = split_attributes(without_comment(content));
         parsed.ignore_all_but_weight(attributes.iter().map(|(name, _)| *name));
@@ -42,7 +43,8 @@ pub(super) fn read(text: &str) -> Result<ParsedGraph, TopologyError> {
             && let Some(header_columns) = parse_header(&cells)
             && !mentions_any(text.lines().skip(line as usize), &cells)
         {
-            (columns, width) = (header_columns, Some(cells.len()));
+            columns = header_columns;
+            width = Some(cells.len());
             let used =
                 [Some(columns.from), Some(columns.to), columns.weight.map(|(index, _)| index)];
             let unused =
@@ -139,7 +141,8 @@ fn parse_header(cells: &[&str]) -> Option<Columns> {
         let matches_name = |cell: &&str| names.contains(&cell.to_lowercase().as_str());
         cells.iter().position(matches_name)
     };
-    let (from, to) = (find(&SOURCE_HEADERS)?, find(&TARGET_HEADERS)?);
+    let from = find(&SOURCE_HEADERS)?;
+    let to = find(&TARGET_HEADERS)?;
     let weights = cells.iter().enumerate();
     let weights = weights.filter_map(|(index, cell)| Some((weight_rank(cell)?, index)));
     // If there is exactly one column besides the endpoints, it is the weight, regardless of its name.

@@ -129,7 +129,8 @@ impl ParsedGraph {
     }
 
     fn add_edge(&mut self, from: &str, to: &str, weight: Option<Weight>) {
-        let (from, to) = (self.add_node(from), self.add_node(to));
+        let from = self.add_node(from);
+        let to = self.add_node(to);
         self.edges.push(Edge { from, to, weight });
     }
 
@@ -164,11 +165,13 @@ impl ParsedGraph {
                 "the file has {count} node{plural_suffix}, but `nodes` is {nodes}: {help}"
             )));
         }
-        let (mut loops, mut duplicates) = (Vec::new(), Vec::new());
+        let mut loops = Vec::new();
+        let mut duplicates = Vec::new();
         let mut pairs = BTreeSet::new();
         let mut weights = BTreeMap::new();
         for edge @ Edge { from, to, weight } in &self.edges {
-            let (a, b) = (numbers[*from], numbers[*to]);
+            let a = numbers[*from];
+            let b = numbers[*to];
             if a == b {
                 loops.push(edge);
                 continue;

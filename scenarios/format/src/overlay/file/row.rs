@@ -31,7 +31,8 @@ pub(crate) fn split_cells(
         }
         // CSV recognizes a quote only at the start of a cell, so remove the padding first.
         let ends = chars_outside_quotes(line).filter(|(_, c)| is_separator(*c));
-        let (mut row, mut start) = (String::new(), 0);
+        let mut row = String::new();
+        let mut start = 0;
         for (end, c) in ends {
             row.push_str(line[start..end].trim());
             row.push(char::from(byte));

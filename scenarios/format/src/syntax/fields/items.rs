@@ -50,7 +50,8 @@ impl<'r> Fields<'r> {
                 _ => diagnostic,
             });
         for entry in entries {
-            let (key, span) = (sanitize_input(&entry.key), entry.key_span);
+            let key = sanitize_input(&entry.key);
+            let span = entry.key_span;
             if let Some((_, first, _)) = items.iter().find(|item| item.0 == entry.key) {
                 self.cx.report(Diagnostic::duplicate(&format!("`{key}`"), span, *first));
                 continue;
@@ -70,7 +71,8 @@ impl<'r> Fields<'r> {
             items.push((entry.key, span, Node::from_raw(entry.value)));
         }
         for entry_override in node.overrides {
-            let (key, span) = (entry_override.first_segment(), entry_override.span());
+            let key = entry_override.first_segment();
+            let span = entry_override.span();
             let inner = entry_override.strip_first_segment();
             if let Some((_, _, item)) = items.iter_mut().find(|item| item.0 == key) {
                 item.apply(inner);
@@ -149,7 +151,8 @@ fn select_item(
     items: &[Node<'_>],
     item_override: RelativeOverride<'_>,
 ) -> Result<usize, Box<Diagnostic>> {
-    let (segment, span) = (item_override.first_segment(), item_override.span());
+    let segment = item_override.first_segment();
+    let span = item_override.span();
     let appends = item_override.strip_first_segment().replaces_value()
         && item_override.raw.origin != Origin::Removed;
     if let Some(index) =

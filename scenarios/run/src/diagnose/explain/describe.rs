@@ -66,8 +66,8 @@ pub(super) const fn drop_reason(reason: DropReason) -> &'static str {
 pub(super) fn fault(scenario: &Scenario, event: &TraceEvent) -> String {
     let number = event.kind.fields().fault.unwrap_or(u32::MAX);
     let kind = scenario.faults.get(number as usize).map(|it| &it.kind);
-    let (wording, name) =
-        (kind.map(FaultWording::of), kind.map_or_else(String::new, FaultKind::display_name));
+    let wording = kind.map(FaultWording::of);
+    let name = kind.map_or_else(String::new, FaultKind::display_name);
     let is_partition = kind.is_some_and(|it| it.traits().is_partition);
     let text = match (event.kind, kind) {
         (_, Some(FaultKind::CorruptFile { .. })) => "a file is corrupted",

@@ -57,12 +57,14 @@ pub(crate) fn explain(scenario: &Scenario, run: &mut Run, can_repeat: bool) {
         let steps = match steps {
             Ok(steps) => steps,
             Err(divergence) => {
-                (run.verdict, run.divergence) = (Verdict::Nondeterministic, Some(divergence));
+                run.verdict = Verdict::Nondeterministic;
+                run.divergence = Some(divergence);
                 return;
             }
         };
         if let Target::Assertion(index) = target {
-            (run.assertions[index].explanation, run.assertions[index].causes) = (steps, causes);
+            run.assertions[index].explanation = steps;
+            run.assertions[index].causes = causes;
         } else if let Some(panicked) = &mut run.panicked {
             panicked.explanation = steps;
         }
@@ -117,11 +119,13 @@ impl<'a> Explainer<'a> {
 
     /// Fails if a repetition of the original run has different events.
     fn explain_with(&mut self, causes: &Causes) -> Result<Vec<ExplanationStep>, RunDivergence> {
-        let (scenario, target) = (self.scenario, self.target);
+        let scenario = self.scenario;
+        let target = self.target;
         let variation = target.with_only(self.original, &causes.list);
         let mut reduced = self.record(&variation);
         let trace = reduced.trace.take().unwrap_or_default();
-        let (steps, end) = (self.steps(&reduced, &trace), self.last_event(&reduced));
+        let steps = self.steps(&reduced, &trace);
+        let end = self.last_event(&reduced);
         let mut lines = self.describe_causes(causes);
         let mut rows = self.explain_by_port(&reduced, causes);
         if rows.is_empty()
@@ -170,7 +174,8 @@ impl<'a> Explainer<'a> {
         phrase: &str,
         variation: &Variation,
     ) -> Vec<ExplanationStep> {
-        let (target, mut other) = (self.target, self.record(variation));
+        let target = self.target;
+        let mut other = self.record(variation);
         if target.recurs(reduced, &other) {
             return Vec::new();
         }
@@ -421,7 +426,8 @@ impl<'a> Explainer<'a> {
                 marks::common()
                     .find(|it| it.name == *name && it.name == marks::UNSYNCED_WRITES_LOST)
             })?;
-            let (description, at) = (mark.description, format_instant(count.first.at));
+            let description = mark.description;
+            let at = format_instant(count.first.at);
             Some(ExplanationStep::note(format!(
                 "mark {name}, first on {} at {at}: {description}",
                 describe::node(count.node)

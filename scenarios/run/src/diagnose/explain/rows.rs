@@ -71,7 +71,8 @@ impl<'a> Rows<'a> {
         let mut positions = self.positions(anchor);
         // The excerpt of an unmet obligation starts at its trigger, because nothing happens at its deadline.
         let is_forward = matches!(self.focus, Focus::Obligation { .. });
-        let (first, last) = (positions.first().copied(), positions.last().copied());
+        let first = positions.first().copied();
+        let last = positions.last().copied();
         let is_cut = positions.len() > STEPS_MAX;
         if is_cut && is_forward {
             positions.drain(
@@ -109,8 +110,8 @@ impl<'a> Rows<'a> {
                 "… the {steps} steps are omitted (`check --shrink` minimizes the run)"
             ))
         };
-        let (mut previous, conflict) =
-            (SimTime::ZERO, rows[..range.start].iter().find(|it| !it.label.is_empty()));
+        let mut previous = SimTime::ZERO;
+        let conflict = rows[..range.start].iter().find(|it| !it.label.is_empty());
         let mut lines = Vec::from_iter(conflict.map(|it| self.format_row(it, previous)));
         lines.extend(
             omits_earlier
@@ -163,8 +164,9 @@ impl<'a> Rows<'a> {
         let request = requests.min_by_key(|it| {
             (!completion.contains(it), steps.all[*it].node != steps.all[anchor].node)
         });
-        let (mut attempts, mut messages, mut positions) =
-            (BTreeSet::from_iter(request), BTreeSet::new(), Vec::new());
+        let mut attempts = BTreeSet::from_iter(request);
+        let mut messages = BTreeSet::new();
+        let mut positions = Vec::new();
         for (position, step) in steps.all.iter().enumerate() {
             let cause = step.input.and_then(|it| steps.position_of(it.cause));
             let is_timer = step.input.is_some_and(|it| matches!(it.kind, Kind::Timer(_)));
@@ -189,7 +191,8 @@ impl<'a> Rows<'a> {
 
     /// Returns the steps that have an effect, and a line for the state of each waiting node.
     fn rows(&self, positions: &[usize], anchor: usize) -> (Vec<Row<'a>>, Vec<ExplanationStep>) {
-        let (steps, scenario) = (self.steps, self.steps.scenario);
+        let steps = self.steps;
+        let scenario = self.steps.scenario;
         let (conflict, waiting, label) = match self.focus {
             Focus::Violation { conflict, .. } => {
                 (conflict.and_then(|it| steps.position_of(it)), &[][..], "violation")
@@ -200,10 +203,11 @@ impl<'a> Rows<'a> {
         };
         let is_violation =
             |position| position == anchor && matches!(self.focus, Focus::Violation { .. });
-        let (mut rows, mut inputs) = (Vec::new(), BTreeMap::new());
+        let mut rows = Vec::new();
+        let mut inputs = BTreeMap::new();
         for &position in positions {
-            let (step, effects) =
-                (&steps.all[position], steps.effects(position, !is_violation(position)));
+            let step = &steps.all[position];
+            let effects = steps.effects(position, !is_violation(position));
             let label = if position == anchor {
                 label
             } else if Some(position) == conflict {
@@ -236,10 +240,8 @@ impl<'a> Rows<'a> {
                 repeats: Vec::new(),
             });
         }
-        let (end, listed) = (
-            steps.trace.events.last().map_or(0, |it| it.id),
-            &waiting[..waiting.len().min(WAITING_MAX)],
-        );
+        let end = steps.trace.events.last().map_or(0, |it| it.id);
+        let listed = &waiting[..waiting.len().min(WAITING_MAX)];
         let variation = if Policy::of(scenario).has_state_machines { self.variation } else { None };
         let mut changes = variation
             .map(|it| StateChanges::read(scenario, it, inputs, listed, end))
@@ -373,7 +375,8 @@ pub(super) fn first_difference<'a>(
 ) -> Option<ExplanationStep> {
     failing.has_same_view(other).then_some(())?;
     let contents = |steps: &Steps<'a>, position: usize| {
-        let (step, effects) = (&steps.all[position], steps.effects(position, false));
+        let step = &steps.all[position];
+        let effects = steps.effects(position, false);
         let is_receipt = step.input.is_some_and(|it| matches!(it.kind, Kind::Recv { .. }));
         (steps.runs_protocol(step) && (is_receipt || !effects.is_empty()))
             .then(|| ((step.node, steps.input(position).0, effects), step.at))

@@ -243,7 +243,8 @@ impl Value {
 
 /// Splits a line at the first colon that is outside a string.
 fn split_key(line: &str) -> (Option<&str>, &str) {
-    let (mut is_quoted, mut is_escaped) = (false, false);
+    let mut is_quoted = false;
+    let mut is_escaped = false;
     for (index, c) in line.char_indices() {
         if !is_quoted && line[index..].starts_with(": ") {
             return (Some(&line[..index]), &line[index + 2..]);

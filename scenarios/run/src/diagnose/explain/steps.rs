@@ -90,10 +90,12 @@ impl<'a> Steps<'a> {
             crashes: BTreeMap::new(),
             transfers: BTreeMap::new(),
         };
-        let (mut boots, mut byzantine, mut has_link_failed) =
-            (BTreeMap::new(), BTreeSet::new(), false);
+        let mut boots = BTreeMap::new();
+        let mut byzantine = BTreeSet::new();
+        let mut has_link_failed = false;
         for event in &trace.events {
-            let (is_past, cause) = (event.id <= end, steps.positions.get(&event.cause).copied());
+            let is_past = event.id <= end;
+            let cause = steps.positions.get(&event.cause).copied();
             if let (Some(message), true) =
                 (event.kind.fields().msg, is_past || matches!(event.kind, Kind::Corrupt { .. }))
             {
@@ -229,7 +231,8 @@ impl<'a> Steps<'a> {
 
     /// Describes the input of a step. Also returns the time at which its message was sent, if it has one.
     pub(super) fn input(&self, position: usize) -> (String, Option<SimTime>) {
-        let (step, trace) = (&self.all[position], self.trace);
+        let step = &self.all[position];
+        let trace = self.trace;
         let Some(input) = step.input else { return ("starts".to_owned(), None) };
         let text = input.kind.fields().text.map_or("", |it| trace.string(it));
         let from = |node: NodeId| {
@@ -297,7 +300,8 @@ impl<'a> Steps<'a> {
 
     /// Returns the writes, outputs, marks and sends of a step, in order. `has_fates` adds the fate of each message.
     pub(super) fn effects(&self, position: usize, has_fates: bool) -> Vec<Effect<'a>> {
-        let (step, trace) = (&self.all[position], self.trace);
+        let step = &self.all[position];
+        let trace = self.trace;
         let shows_messages = Policy::of(self.scenario).shows_messages;
         let damage_mark = self.scenario.protocol.entry.info.damage_mark;
         let is_damage = |event: &&TraceEvent| matches!(event.kind, Kind::Mark(name) if Some(trace.string(name)) == damage_mark);
@@ -426,7 +430,8 @@ impl<'a> Steps<'a> {
 
     /// Returns each copy that the protocol passed to a hidden link, with its receiver and its fate.
     fn protocol_sends(&self, position: usize) -> Vec<(&'a LinkMessage, NodeId, &'static str)> {
-        let (step, mut copies) = (&self.all[position], Vec::new());
+        let step = &self.all[position];
+        let mut copies = Vec::new();
         if self.hides_links {
             for event in step.link_events.iter() {
                 let LinkEvent::Sent(receivers, message) = event else { continue };

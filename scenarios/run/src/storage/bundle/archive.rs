@@ -67,7 +67,8 @@ pub fn read(bytes: &[u8]) -> Result<Vec<Entry>, ZipError> {
         return Err(ZipError::Corrupted);
     }
     let mut entries = Vec::new();
-    let (mut content_left, mut input_left) = (CONTENT_MAX as u64, bytes.len() as u64);
+    let mut content_left = CONTENT_MAX as u64;
+    let mut input_left = bytes.len() as u64;
     for index in 0..archive.len() {
         let mut file = archive.by_index(index).map_err(|_| ZipError::Corrupted)?;
         let size = file.size();
@@ -144,7 +145,8 @@ mod tests {
         let (bytes, directory) = single_entry_archive((0..=255).collect());
         let (start, end) = bytes.split_at(bytes.len() - EOCD_LENGTH);
         let mut end = end.to_vec();
-        (end[8], end[10]) = (26, 26);
+        end[8] = 26;
+        end[10] = 26;
         // The last byte of the directory is the name of the entry.
         let mut bomb = start.to_vec();
         for name in b'b'..=b'z' {

@@ -33,7 +33,9 @@ struct DeltaState {
 
 impl DeltaState {
     fn encode(&mut self, event: &TraceEvent) -> EncodedEvent {
-        let (id, at, mut kind) = (event.id, event.at.as_nanos(), event.kind);
+        let id = event.id;
+        let at = event.at.as_nanos();
+        let mut kind = event.kind;
         if let TraceEventKind::Recv { sent, .. } = &mut kind {
             *sent = SimTime::from_nanos(zigzag(at.wrapping_sub(sent.as_nanos())));
         }
@@ -48,12 +50,14 @@ impl DeltaState {
             node: event.node,
             kind,
         };
-        (self.id, self.at) = (id, at);
+        self.id = id;
+        self.at = at;
         encoded
     }
 
     fn decode(&mut self, encoded: EncodedEvent) -> TraceEvent {
-        let (id, at) = (self.id.wrapping_add(encoded.id), self.at.wrapping_add(encoded.at));
+        let id = self.id.wrapping_add(encoded.id);
+        let at = self.at.wrapping_add(encoded.at);
         let mut kind = encoded.kind;
         if let TraceEventKind::Recv { sent, .. } = &mut kind {
             *sent = SimTime::from_nanos(at.wrapping_sub(unzigzag(sent.as_nanos())));
@@ -62,7 +66,8 @@ impl DeltaState {
             *msg = self.msg.wrapping_add(unzigzag(*msg));
             self.msg = *msg;
         }
-        (self.id, self.at) = (id, at);
+        self.id = id;
+        self.at = at;
         TraceEvent {
             id,
             cause: id.wrapping_sub(encoded.cause),
@@ -160,7 +165,8 @@ pub(super) fn decode(bytes: &[u8], last_id: u64, trace: &mut Trace) -> Result<()
         rest = remaining;
     }
     let (count, mut rest) = postcard::take_from_bytes::<u64>(rest).map_err(|_| MALFORMED)?;
-    let (mut previous, mut last_id) = (DeltaState::default(), last_id);
+    let mut previous = DeltaState::default();
+    let mut last_id = last_id;
     for _ in 0..count {
         let (encoded, remaining) =
             postcard::take_from_bytes::<EncodedEvent>(rest).map_err(|_| MALFORMED)?;

@@ -194,7 +194,9 @@ fn read_version(input: &mut impl Read) -> Result<u64, TraceError> {
         return Ok(found.len() as u64);
     }
     if expected.as_bytes().starts_with(&found) {
-        let (offset, chunks, event) = (0, 0, 0);
+        let offset = 0;
+        let chunks = 0;
+        let event = 0;
         return Err(TraceError::Truncated { offset, chunks, event });
     }
     let other_version = found.strip_prefix(MAGIC.as_bytes()).and_then(|rest| {

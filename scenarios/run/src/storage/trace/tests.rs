@@ -24,8 +24,14 @@ fn header() -> TraceHeader {
 
 /// Returns a trace with one event of each kind.
 fn sample_trace() -> Trace {
-    let (text, other, third) = (StringId(0), StringId(1), StringId(2));
-    let (to, from, peer, msg, fault) = (NodeId(1), NodeId(0), NodeId(2), 1, 0);
+    let text = StringId(0);
+    let other = StringId(1);
+    let third = StringId(2);
+    let to = NodeId(1);
+    let from = NodeId(0);
+    let peer = NodeId(2);
+    let msg = 1;
+    let fault = 0;
     let sent = SimTime::from_nanos(1_000_000);
     let reason = DropReason::Down(0);
     let event_kinds = [
@@ -243,7 +249,8 @@ fn full_disk_stops_recording() {
 
 fn event_kinds() -> impl Strategy<Value = TraceEventKind> {
     let text = (0..50_u32).prop_map(StringId);
-    let (msg, time) = (any::<u64>(), any::<u64>().prop_map(SimTime::from_nanos));
+    let msg = any::<u64>();
+    let time = any::<u64>().prop_map(SimTime::from_nanos);
     let node = any::<u32>().prop_map(NodeId);
     prop_oneof![
         (msg, node.clone(), text.clone()).prop_map(|(msg, to, text)| TraceEventKind::Send {
@@ -344,6 +351,7 @@ fn writer_stops_at_size_limit() {
     assert_eq!(writer.size_limit_reached_at(), Some(chunk));
     let bytes = writer.finish(1).expect("writing to a `Vec` should succeed");
     let loaded = read(&bytes).expect("the trace should be readable").trace;
-    let (recorded, unrecorded) = (loaded.events.len() as u64, loaded.unrecorded_events);
+    let recorded = loaded.events.len() as u64;
+    let unrecorded = loaded.unrecorded_events;
     assert_eq!((recorded, unrecorded), (chunk, 2 * chunk));
 }

@@ -28,7 +28,9 @@ pub(super) fn counterexample(
     mut words: Vec<u32>,
     path: &Path,
 ) -> Result<Counterexample, Abort> {
-    let (mut steps, mut transitions, mut end) = (Vec::new(), Vec::new(), start.at);
+    let mut steps = Vec::new();
+    let mut transitions = Vec::new();
+    let mut end = start.at;
     let cluster = &system.locals.engine.cluster;
     // The duration of each armed timer, by node and encoding.
     let mut durations = BTreeMap::new();
@@ -40,9 +42,10 @@ pub(super) fn counterexample(
     for index in &path.transitions {
         let state = system.state(&words);
         system.expand(state, &mut transitions)?;
-        let (transition, locals) = (transitions[*index as usize], &system.locals);
-        let (node, local) =
-            (node_id(transition.node), &locals.states[state.locals[transition.node] as usize]);
+        let transition = transitions[*index as usize];
+        let locals = &system.locals;
+        let node = node_id(transition.node);
+        let local = &locals.states[state.locals[transition.node] as usize];
         let timer_key = |timer: u32| {
             (node, locals.engine.cluster.value(locals.values[timer as usize]).encode())
         };
@@ -77,7 +80,8 @@ pub(super) fn counterexample(
         let witness = &locals.witnesses[transition.outcome as usize];
         durations
             .extend(witness.armed.iter().map(|(timer, duration)| (timer_key(*timer), *duration)));
-        (step.choices, step.crash_after) = (witness.choices.clone(), witness.crash_after);
+        step.choices = witness.choices.clone();
+        step.crash_after = witness.crash_after;
         if step != InterleavingStep::new(StepAction::Boot, node) {
             steps.push(step);
         }
@@ -86,7 +90,8 @@ pub(super) fn counterexample(
         words = next;
     }
     if path.is_quiescent {
-        let (state, locals) = (system.state(&words), &system.locals);
+        let state = system.state(&words);
+        let locals = &system.locals;
         let is_down = |node: NodeId| {
             locals.states[state.locals[node.index()] as usize].status == Status::Down
         };
@@ -109,7 +114,8 @@ pub(super) fn counterexample(
 
 /// Returns the text of a value, and its digest if another value of the same kind has the same text.
 fn describe(locals: &Locals<'_, '_>, id: u32) -> (String, Option<u32>) {
-    let (cluster, value) = (&locals.engine.cluster, locals.values[id as usize]);
+    let cluster = &locals.engine.cluster;
+    let value = locals.values[id as usize];
     let text = cluster.value(value).to_string();
     let others = locals
         .values

@@ -190,7 +190,8 @@ impl<'e, 's> Locals<'e, 's> {
 
     /// Returns the initial local states and the initial messages in flight.
     pub(super) fn initial(&mut self, start: &Start) -> (Vec<u32>, Vec<u32>) {
-        let (mut states, mut in_flight) = (Vec::new(), Vec::new());
+        let mut states = Vec::new();
+        let mut in_flight = Vec::new();
         for (index, &saved) in start.processes.iter().enumerate() {
             let node = node_id(index);
             self.engine.cluster.load_process(node, saved);
@@ -239,14 +240,16 @@ impl<'e, 's> Locals<'e, 's> {
     fn compute_step(&mut self, local: u32, input: Input, clock: SimTime) -> Result<Step, Abort> {
         let first = self.outcomes.len();
         let mut state = self.states[local as usize].clone();
-        let (node, mut observed) = (state.node, Vec::new());
+        let node = state.node;
+        let mut observed = Vec::new();
         let handled = match input {
             Input::Boot => {
                 state.status = Status::Up;
                 Some(None)
             }
             Input::Restart => {
-                (state.status, state.incarnation) = (Status::Up, state.incarnation + 1);
+                state.status = Status::Up;
+                state.incarnation = state.incarnation + 1;
                 observed.push(Observed::Recovered(node));
                 Some(None)
             }
@@ -300,7 +303,8 @@ impl<'e, 's> Locals<'e, 's> {
         observed: &[Observed],
         clock: SimTime,
     ) -> Result<(), Abort> {
-        let (first, node) = (self.outcomes.len(), state.node);
+        let first = self.outcomes.len();
+        let node = state.node;
         let mut choices = Vec::new();
         // The outcome for each combination of the choices that are not durations.
         let mut by_other_choices: Memo<Vec<u32>, Outcome> = Memo::default();
@@ -389,7 +393,8 @@ impl<'e, 's> Locals<'e, 's> {
         choices: &[u32],
         clock: SimTime,
     ) -> Result<(Option<Vec<LocalEffect>>, Vec<ChoicePoint>), Abort> {
-        let (engine, node) = (&mut *self.engine, state.node);
+        let engine = &mut *self.engine;
+        let node = state.node;
         engine.cluster.load_process(node, state.process);
         let input = input
             .map(|(from, value)| (from, engine.cluster.clone_value(self.values[value as usize])));
@@ -403,8 +408,8 @@ impl<'e, 's> Locals<'e, 's> {
         };
         let context = &mut engine.step;
         context.set_node_and_clock(node, clock);
-        (context.env.choices, context.env.reads) =
-            (ChoiceSource::enumerated(choices), ReadCounts::default());
+        context.env.choices = ChoiceSource::enumerated(choices);
+        context.env.reads = ReadCounts::default();
         // The node's state is loaded again before its next use, so a panic cannot expose a broken state.
         let result = catch_unwind(AssertUnwindSafe(|| engine.cluster.handle(node, event, context)));
         let result = result.map_err(|payload| {
@@ -425,7 +430,8 @@ impl<'e, 's> Locals<'e, 's> {
     }
 
     fn intern_effects(&mut self, from: NodeId, effects: Vec<ErasedEffect>) -> Vec<LocalEffect> {
-        let (mut interned, overlay) = (Vec::new(), self.engine.step.env.overlay.clone());
+        let mut interned = Vec::new();
+        let overlay = self.engine.step.env.overlay.clone();
         for effect in effects {
             let Some(value) = effect.value().map(|value| self.intern_value(value)) else {
                 continue;
@@ -464,7 +470,8 @@ impl<'e, 's> Locals<'e, 's> {
         effects: &[LocalEffect],
         crashes: bool,
     ) -> Outcome {
-        let (node, mut sent) = (state.node, Vec::new());
+        let node = state.node;
+        let mut sent = Vec::new();
         for effect in effects {
             match *effect {
                 LocalEffect::Send(message) => sent.extend(message),
@@ -480,7 +487,9 @@ impl<'e, 's> Locals<'e, 's> {
         }
         if crashes {
             self.engine.cluster.rebuild(node);
-            (state.status, state.timers, state.loopback) = (Status::Down, Vec::new(), Vec::new());
+            state.status = Status::Down;
+            state.timers = Vec::new();
+            state.loopback = Vec::new();
             observed.push(Observed::Crashed(node));
         }
         state.process = self.intern_process(node);

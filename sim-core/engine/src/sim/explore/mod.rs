@@ -293,7 +293,8 @@ impl AnyEngine<'_> {
     }
 
     fn save_start(&mut self) -> Result<Start, ExploreError> {
-        let (nodes, network) = ((0..self.processes.len()).map(node_id), self.net.model());
+        let nodes = (0..self.processes.len()).map(node_id);
+        let network = self.net.model();
         let is_fifo = network.default_channel.fifo;
         let crashed = self.processes.crashed_nodes();
         let is_faulty = |node: &NodeId| {

@@ -166,9 +166,11 @@ impl<'e, 's> Search<'e, 's> {
         self.visited.insert(self.system.fingerprint(self.system.state(initial)));
         // In a level, each state is preceded by its length.
         let mut level = [&[to_id(initial.len())], initial].concat();
-        let (mut next, mut transitions) = (Vec::new(), Vec::new());
+        let mut next = Vec::new();
+        let mut transitions = Vec::new();
         loop {
-            let (mut rest, mut is_booting) = (&level[..], false);
+            let mut rest = &level[..];
+            let mut is_booting = false;
             while let Some((&length, tail)) = rest.split_first() {
                 let state = self.system.state(&tail[..length as usize]);
                 rest = &tail[length as usize..];
@@ -233,7 +235,8 @@ impl<'e, 's> Search<'e, 's> {
     /// Checks the invariants after a step of the node at index `changed`.
     #[inline]
     fn check_invariants(&mut self, state: State<'_>, changed: usize) -> Option<Violated> {
-        let (checked, locals) = (self.checked_processes.as_mut()?, &mut self.system.locals);
+        let checked = self.checked_processes.as_mut()?;
+        let locals = &mut self.system.locals;
         let processes = state.locals.iter().map(|id| {
             let local = &locals.states[*id as usize];
             (local.process, local.status != Status::Down)
@@ -251,7 +254,8 @@ impl<'e, 's> Search<'e, 's> {
 
     /// Returns the path to the state that is being expanded, optionally followed by one of its transitions.
     fn path(&self, violated: Violated, last: Option<u32>) -> Path {
-        let (mut transitions, mut state) = (Vec::from_iter(last), self.expanded);
+        let mut transitions = Vec::from_iter(last);
+        let mut state = self.expanded;
         while state > 0 {
             transitions.push(self.parents[state].transition);
             state = self.parents[state].state as usize;

@@ -138,10 +138,12 @@ impl<'e, 's> System<'e, 's> {
             *budget = budget.checked_sub(1)?;
             Some(next)
         };
-        let (mut is_quiescent, mut is_down) = (true, 0_u64);
+        let mut is_quiescent = true;
+        let mut is_down = 0_u64;
         for (node, &id) in state.locals.iter().enumerate() {
             let local = &self.locals.states[id as usize];
-            let (status, timers) = (local.status, local.timers.len());
+            let status = local.status;
+            let timers = local.timers.len();
             let enabled = [
                 (Input::Request, local.remaining_requests > 0),
                 (Input::Loopback, !local.loopback.is_empty()),
@@ -168,7 +170,8 @@ impl<'e, 's> System<'e, 's> {
             let message = self.locals.messages[id as usize];
             // Equal messages are interchangeable, and a FIFO channel delivers only its first message.
             let class = (message.from, message.to, if self.is_fifo { 0 } else { id });
-            let (node, is_first) = (message.to.index(), previous.replace(class) != Some(class));
+            let node = message.to.index();
+            let is_first = previous.replace(class) != Some(class);
             if is_gone >> node & 1 == 1 {
                 continue;
             }
@@ -248,7 +251,8 @@ impl<'e, 's> System<'e, 's> {
             fingerprint.wrapping_sub(taken).wrapping_sub(Part::Local.hash(state.locals[node]));
         for index in step.outcomes.clone() {
             let outcome = &self.locals.outcomes[index as usize];
-            let (observed, mut violated) = (outcome.observed, outcome.violated);
+            let observed = outcome.observed;
+            let mut violated = outcome.violated;
             let mut next = shared;
             let Some(crashes) = next.remaining.crashes.checked_sub(outcome.crashes.into()) else {
                 continue;

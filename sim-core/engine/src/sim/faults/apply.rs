@@ -17,7 +17,8 @@ impl AnyEngine<'_> {
     /// Schedules a phase of a fault. A phase after the time limit does not keep the run from becoming quiescent, and is
     /// skipped unless the run can be resumed until then.
     pub(super) fn schedule_fault_phase(&mut self, phase: Phase, at: SimTime) {
-        let (time, flaps) = (at.since(SimTime::ZERO), usize::from(matches!(phase, Phase::Flap(_))));
+        let time = at.since(SimTime::ZERO);
+        let flaps = usize::from(matches!(phase, Phase::Flap(_)));
         if time <= self.limits.max_time {
             self.faults.scheduled_flaps += flaps;
         } else if time <= self.limits.horizon {

@@ -222,8 +222,10 @@ impl Faults {
         self.triggers = Triggers::default();
         self.partitions.clear();
         self.dormant_faults.clear();
-        (self.scheduled_flaps, self.outlasts_run) = (0, false);
-        (self.late_phases, self.late_flaps) = (0, 0);
+        self.scheduled_flaps = 0;
+        self.outlasts_run = false;
+        self.late_phases = 0;
+        self.late_flaps = 0;
     }
 
     /// Returns the number of phases that are scheduled after the time limit.
@@ -240,7 +242,8 @@ impl Faults {
     /// Makes the phases after the time limit part of the run.
     pub(crate) fn extend_to_horizon(&mut self) {
         self.scheduled_flaps += std::mem::take(&mut self.late_flaps);
-        (self.late_phases, self.outlasts_run) = (0, false);
+        self.late_phases = 0;
+        self.outlasts_run = false;
     }
 
     /// Returns whether any fault selects its target by a mark.

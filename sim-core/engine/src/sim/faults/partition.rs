@@ -43,7 +43,8 @@ impl NetworkPartition {
     pub fn blocks(&self, from: NodeId, to: NodeId) -> bool {
         match self {
             NetworkPartition::Groups(groups) => {
-                let (a, b) = (groups[from.index()], groups[to.index()]);
+                let a = groups[from.index()];
+                let b = groups[to.index()];
                 a != b && a != u32::MAX && b != u32::MAX
             }
             NetworkPartition::OneWay(source, target) => {

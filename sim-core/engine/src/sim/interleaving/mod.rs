@@ -117,7 +117,8 @@ impl AnyEngine<'_> {
     /// Moves all queued events to `pending`. Then removes the canceled timers, the messages that a crash has lost, and
     /// those that a crashed node had sent to itself.
     fn drain_queue(&mut self, pending: &mut Vec<PendingEvent>) {
-        let (now, mut requests) = (self.scheduler.now(), 0);
+        let now = self.scheduler.now();
+        let mut requests = 0;
         while self.scheduler.next_at().is_some()
             && let Some((at, node, event)) = self.scheduler.pop()
         {
@@ -176,7 +177,8 @@ impl AnyEngine<'_> {
         if state.interleaving.after > 0 {
             state.booted_nodes = self.processes.len();
         }
-        (state.has_started, state.clock) = (true, self.scheduler.now());
+        state.has_started = true;
+        state.clock = self.scheduler.now();
         state.pending = self.take_over();
         self.inspects_handlers = true;
         self.queue_next_step(state);
@@ -283,7 +285,8 @@ impl AnyEngine<'_> {
     }
 
     fn execute_step(&mut self, state: &mut InterleavingState, step: &InterleavingStep) {
-        let (node, fault) = (step.node, state.interleaving.fault);
+        let node = step.node;
+        let fault = state.interleaving.fault;
         self.step_inputs = Some(Box::new(StepInputs {
             clock: state.clock,
             choices: step.choices.clone(),
@@ -326,7 +329,8 @@ impl AnyEngine<'_> {
         let Some(inputs) = self.step_inputs.as_deref() else {
             return;
         };
-        let (clock, fault) = (inputs.clock, inputs.fault);
+        let clock = inputs.clock;
+        let fault = inputs.fault;
         let mut remaining = inputs.crash_after.map_or(u64::MAX, u64::from);
         let crashes = inputs.crash_after.is_some();
         let choices = ChoiceSource::enumerated(&inputs.choices);

@@ -41,7 +41,8 @@ impl Channels {
     /// Resets the frame state at the start of a unicast or multicast.
     #[inline]
     pub(crate) fn begin_send(&mut self) {
-        (self.frame_departure, self.frame_counted) = (None, false);
+        self.frame_departure = None;
+        self.frame_counted = false;
     }
 
     /// Returns `true` on the first call after `begin_send`. On a shared medium, all copies of a multicast travel in one

@@ -39,7 +39,9 @@ impl AnyEngine<'_> {
     /// Returns the delay that faults add to a copy, and whether a temporary one is among them. Records their effects.
     #[inline]
     pub(super) fn degraded_delay(&mut self, copy: Transit) -> (SimDuration, bool) {
-        let (mut total, mut is_temporary, mut position) = (SimDuration::ZERO, false, 0);
+        let mut total = SimDuration::ZERO;
+        let mut is_temporary = false;
+        let mut position = 0;
         while let Some(((it, fault), ordinal)) =
             self.degradations(copy).and_then(|mut all| all.nth(position))
         {

@@ -307,7 +307,8 @@ mod tests {
     /// The compact form and the full form produce the same arrival.
     #[test]
     fn compact_unicast_matches_full_envelope() {
-        let (to, overlay) = (NodeId(2), Overlay::complete(4));
+        let to = NodeId(2);
+        let overlay = Overlay::complete(4);
         for (number, depth) in
             [(1, 0), ((1 << 48) - 1, 9), (1 << 40 | 77, 65_535), (7, u32::MAX - 1)]
         {

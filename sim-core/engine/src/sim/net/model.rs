@@ -132,7 +132,9 @@ impl NetworkModel {
         };
         self.overrides.clear();
         self.distances = Distances::None;
-        (self.router, self.uplink, self.downlink) = (None, None, None);
+        self.router = None;
+        self.uplink = None;
+        self.downlink = None;
         self.partial_synchrony = None;
         self.deliveries = None;
         self.delayed_messages = None;

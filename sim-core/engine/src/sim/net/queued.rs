@@ -59,7 +59,8 @@ impl AnyEngine<'_> {
     /// Queues a copy that has reached the downlink of `to`. It is delivered when its last bit has been received.
     #[cold]
     pub(crate) fn on_ingress(&mut self, to: NodeId, slot: u32) {
-        let (now, network) = (self.scheduler.now(), Rc::clone(&self.net.model));
+        let now = self.scheduler.now();
+        let network = Rc::clone(&self.net.model);
         let limit = network.downlink.expect("only a limited downlink should have an ingress event");
         let size = self.net.in_flight.get(slot).size.into();
         match self.net.channels.reserve((NodeId::ALL, to), limit, now, size) {

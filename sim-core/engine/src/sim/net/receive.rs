@@ -50,8 +50,8 @@ impl AnyEngine<'_> {
             text: summarize(ValueRef::Message(slot)),
         });
         self.event_log.counters_mut().received += u64::from(!is_loopback);
-        let (input, cause) =
-            (ErasedEvent::Message { from, slot, is_last_copy }, EventCause { event, depth });
+        let input = ErasedEvent::Message { from, slot, is_last_copy };
+        let cause = EventCause { event, depth };
         if !is_loopback && self.faults.counts_receives() {
             return self.handle_and_count_receive(node, slot, input, cause);
         }

@@ -63,7 +63,8 @@ impl SendCounts {
             *number += 1;
             selections.get(number)
         };
-        let (kind, frame) = (message.kind(), message.frame_kind());
+        let kind = message.kind();
+        let frame = message.frame_kind();
         let by_frame = if frame == kind { None } else { count(frame) };
         count(kind).or(by_frame).map_or(&[], Vec::as_slice)
     }

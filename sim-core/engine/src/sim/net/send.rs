@@ -131,7 +131,8 @@ impl AnyEngine<'_> {
         if copies == 0 {
             return self.cluster.free(ValueRef::Message(body));
         }
-        let (now, network) = (self.scheduler.now(), &Rc::clone(&self.net.model));
+        let now = self.scheduler.now();
+        let network = &Rc::clone(&self.net.model);
         // A copy for a node that is not a neighbor appears in the trace, but does not count as sent.
         let to_others = network.overlay.count_neighbors(from, receivers);
         let counts = [to_others, receivers.remote_count() - to_others];
@@ -254,7 +255,8 @@ impl AnyEngine<'_> {
         let Some(recorder) = self.event_log.recorder() else {
             return;
         };
-        let (cluster, value) = (&self.cluster, ValueRef::Message(body));
+        let cluster = &self.cluster;
+        let value = ValueRef::Message(body);
         let text = recorder.intern_value(cluster.value(value), &|| cluster.describe(value));
         for (offset, to) in (0..).zip(receivers.iter()) {
             recorder.record(TraceEvent {

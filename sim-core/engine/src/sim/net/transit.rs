@@ -44,7 +44,9 @@ impl AnyEngine<'_> {
         slot: u32,
         ordinal: u32,
     ) -> u32 {
-        let (now, sender, ordinal) = (self.scheduler.now(), u64::from(from.0), u64::from(ordinal));
+        let now = self.scheduler.now();
+        let sender = u64::from(from.0);
+        let ordinal = u64::from(ordinal);
         let ChannelModel {
             latency,
             duplicate: duplication,
@@ -184,7 +186,8 @@ impl AnyEngine<'_> {
         if let Some(fault) = self.rejected_forgery(network, from) {
             return Err(DropReason::ForgeryRejected(fault));
         }
-        let (model, now) = (network.channel_model(from, to), self.scheduler.now());
+        let model = network.channel_model(from, to);
+        let now = self.scheduler.now();
         let channels = &mut self.net.channels;
         let departure = channels.departure(now, network, model, copy)?;
         if departure > now {
@@ -202,7 +205,8 @@ impl AnyEngine<'_> {
         copy: Transit,
     ) -> Result<u32, DropReason> {
         let Transit { from, to, ordinal, .. } = copy;
-        let (model, departure) = (network.channel_model(from, to), self.scheduler.now());
+        let model = network.channel_model(from, to);
+        let departure = self.scheduler.now();
         let partition = self.faults.partition_between(from, to);
         if let Some(fault) = partition
             && !network.buffer_during_partition
@@ -515,8 +519,10 @@ impl AnyEngine<'_> {
     ) {
         let message = self.net.in_flight.get(slot);
         let offset = message.copy_index(to, &self.net.model.overlay);
-        let (node, cause) = (message.sender, message.first_event + offset);
-        let (msg, body) = (message.first_message + offset, message.body);
+        let node = message.sender;
+        let cause = message.first_event + offset;
+        let msg = message.first_message + offset;
+        let body = message.body;
         let event = self.event(kind, node, msg);
         self.record_fault_effect(fault, event);
         if matches!(kind, EventKind::SendOmitted) {

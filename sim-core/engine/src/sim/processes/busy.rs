@@ -51,7 +51,8 @@ impl AnyEngine<'_> {
         // A timer that was canceled while it waited in the backlog takes no processing time.
         let is_canceled = matches!(input, PendingInput::Event(ScheduledEvent::Timer(slot)) if !self.timers.is_armed(slot));
         let takes_time = self.processes.is_up(node) && !is_canceled;
-        let (now, key) = (self.scheduler.now(), self.processes.keys.processing.get());
+        let now = self.scheduler.now();
+        let key = self.processes.keys.processing.get();
         let state = self.processes.fault_state(node);
         let slow = if takes_time { state.slowdowns.last_mut() } else { None };
         let Some(((processing, ordinal), fault)) = slow else {

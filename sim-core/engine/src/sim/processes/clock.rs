@@ -33,7 +33,8 @@ impl NodeClock {
         self.base_reading = self.monotonic(now).as_nanos();
         let sum = self.drifts.iter().map(|(ppm, _)| *ppm);
         let ppm = sum.fold(0, i64::saturating_add);
-        (self.rate_changed_at, self.ppm) = (now, ppm.max(-999_999));
+        self.rate_changed_at = now;
+        self.ppm = ppm.max(-999_999);
     }
 
     /// Returns the reading of the wall clock at `now`.
@@ -72,7 +73,8 @@ mod tests {
             clock.drifts.add(ppm, 0);
             clock.update_drift_rate(SimTime::from_nanos(5));
             for (now, duration) in [(5, 1), (7, 1_000_000), (123_456_789, 999)] {
-                let (now, duration) = (SimTime::from_nanos(now), SimDuration::from_nanos(duration));
+                let now = SimTime::from_nanos(now);
+                let duration = SimDuration::from_nanos(duration);
                 let local_deadline = clock.monotonic(now).after(duration);
                 let at = clock.deadline_after(now, duration);
                 assert!(clock.monotonic(at) >= local_deadline, "{ppm}: the timer fires too early");

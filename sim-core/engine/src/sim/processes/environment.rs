@@ -14,10 +14,12 @@ impl AnyEngine<'_> {
     /// Sets up the environment with the node's local clocks, adversary state, brownout factor and disk latency.
     #[cold]
     pub(crate) fn expose_faults(&mut self, node: NodeId) {
-        let (now, key) = (self.scheduler.now(), self.processes.keys.adversary.get());
+        let now = self.scheduler.now();
+        let key = self.processes.keys.adversary.get();
         let ordinal = self.processes.writes.get(node);
         let storage_key = self.processes.keys.storage.get();
-        let (env, state) = (&mut self.step.env, self.processes.fault_state(node));
+        let env = &mut self.step.env;
+        let state = self.processes.fault_state(node);
         env.monotonic = state.clock.monotonic(now);
         env.now = state.clock.wall(now);
         env.adversary = Adversary {
@@ -55,7 +57,8 @@ impl AnyEngine<'_> {
     #[cold]
     pub(crate) fn attribute_fault_effects(&mut self, node: NodeId, cause: EventCause) {
         let env = &mut self.step.env;
-        let (reads, adversary) = (env.reads, std::mem::take(&mut env.adversary));
+        let reads = env.reads;
+        let adversary = std::mem::take(&mut env.adversary);
         (env.slowdown_permille, env.sync_latency, env.kills) = Default::default();
         env.corruptions.clear();
         let state = self.processes.fault_state(node);

@@ -108,8 +108,8 @@ impl DeferredMulticast {
     /// Marks the copies that arrive in `from..=until` and returns their count. None of them may be marked already.
     fn mark(&mut self, latency: &Sampler, from: u64, until: u64) -> u64 {
         let filter = self.arrival_filter(latency, from, until);
-        let (count, first_len) =
-            (self.receiver_count(), self.receivers[0].end - self.receivers[0].start);
+        let count = self.receiver_count();
+        let first_len = self.receivers[0].end - self.receivers[0].start;
         let mut marked = 0;
         for (start, marks) in (0..count).step_by(64).zip(&mut self.marks) {
             let end = count.min(start + 64);
@@ -261,7 +261,8 @@ impl Scheduler {
         if count >= MIN_DEFERRED_RECEIVERS && (exceeds_window || !self.deferred.is_idle()) {
             return self.defer_multicast(from, receivers, handle, draws);
         }
-        let (now, network) = (self.now, Rc::clone(&self.network));
+        let now = self.now;
+        let network = Rc::clone(&self.network);
         for ids in receivers {
             network.default_channel.latency.sample_each(draws, ids, |node, delay| {
                 // A message to the sender itself bypasses the network.
@@ -294,7 +295,8 @@ impl Scheduler {
         };
         multicast.remaining = multicast.receiver_count();
         multicast.marks = vec![0; multicast.remaining.div_ceil(64) as usize].into();
-        let (deferred, copies) = (&mut self.deferred, u64::from(multicast.remaining));
+        let deferred = &mut self.deferred;
+        let copies = u64::from(multicast.remaining);
         let latency = &self.network.default_channel.latency;
         deferred.multicast_count += 1;
         deferred.copies += copies;
@@ -324,7 +326,8 @@ impl Scheduler {
     /// Queues the copies that arrive in the current window. `loopback` is the sender's own copy, if any. It is pushed
     /// at the sender's position among the receivers.
     fn enqueue(&mut self, multicast: &mut DeferredMulticast, mut loopback: Option<QueueEntry>) {
-        let (queue, latency) = (&mut self.queue, &self.network.default_channel.latency);
+        let queue = &mut self.queue;
+        let latency = &self.network.default_channel.latency;
         let handle = multicast.handle;
         let mut queued = 0;
         multicast.take_marked(latency, self.deferred.window_end, |node, at| {
@@ -344,7 +347,8 @@ impl Scheduler {
 
     #[cold]
     pub(crate) fn next_window(&mut self) {
-        let (deferred, latency) = (&self.deferred, &self.network.default_channel.latency);
+        let deferred = &self.deferred;
+        let latency = &self.network.default_channel.latency;
         let capacity = deferred.window_size.saturating_sub(self.queue.len() as u64);
         let capacity = capacity.max(deferred.window_size / 4).max(1);
         if deferred.window_end == deferred.epoch_end {
@@ -357,7 +361,8 @@ impl Scheduler {
             );
             self.begin_epoch(end);
         }
-        let (deferred, latency) = (&self.deferred, &self.network.default_channel.latency);
+        let deferred = &self.deferred;
+        let latency = &self.network.default_channel.latency;
         let rest = [deferred.window_end, deferred.epoch_end];
         let end = deferred.estimate_end(latency, rest, deferred.marked, capacity);
         self.begin_window(end);
@@ -365,7 +370,8 @@ impl Scheduler {
 
     /// Starts an epoch by marking the copies that arrive by `until`.
     fn begin_epoch(&mut self, until: u64) {
-        let (deferred, latency) = (&mut self.deferred, &self.network.default_channel.latency);
+        let deferred = &mut self.deferred;
+        let latency = &self.network.default_channel.latency;
         if until > deferred.epoch_end {
             for multicast in &mut deferred.multicasts {
                 deferred.marked += multicast.mark(latency, deferred.epoch_end + 1, until);

@@ -105,7 +105,8 @@ impl Scheduler {
     /// Removes all events and resets the clock to zero.
     pub(crate) fn reset(&mut self, network: Rc<NetworkModel>) {
         self.queue.clear();
-        (self.now, self.pending) = (SimTime::ZERO, 0);
+        self.now = SimTime::ZERO;
+        self.pending = 0;
         self.deferred = DeferredEvents::new();
         self.network = network;
     }

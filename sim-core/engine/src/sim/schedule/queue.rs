@@ -93,7 +93,9 @@ impl EventQueue {
     pub fn clear(&mut self) {
         self.bottom.clear();
         self.wheel.clear();
-        (self.now, self.len, self.horizon) = (0, 0, 0);
+        self.now = 0;
+        self.len = 0;
+        self.horizon = 0;
     }
 
     /// Adds an entry after all pending entries with the same time.
@@ -283,7 +285,9 @@ impl Wheel {
     }
 
     fn clear(&mut self) {
-        (self.levels, self.occupied, self.free_chunks) = (0, [0; LEVELS], NONE);
+        self.levels = 0;
+        self.occupied = [0; LEVELS];
+        self.free_chunks = NONE;
         self.entries.clear();
         self.links.clear();
     }
@@ -320,7 +324,8 @@ impl Wheel {
 
     /// Appends a chain to a slot.
     fn link(&mut self, level: u32, slot: usize, chain: Chain) {
-        let (bit, position) = (1 << slot, &mut self.slots[level as usize][slot]);
+        let bit = 1 << slot;
+        let position = &mut self.slots[level as usize][slot];
         if self.occupied[level as usize] & bit == 0 {
             self.occupied[level as usize] |= bit;
             self.levels |= 1 << level;
@@ -366,7 +371,8 @@ impl Wheel {
     /// Returns a mask of the bits in which the times in a chain differ.
     fn differing_bits(&self, chain: Chain) -> u64 {
         let start = self.entries[chain.first as usize * CHUNK_LEN].at;
-        let (mut differing, mut chunk) = (0, chain.first);
+        let mut differing = 0;
+        let mut chunk = chain.first;
         loop {
             let entries = &self.entries[self.range(chain, chunk)];
             differing =

@@ -143,7 +143,8 @@ impl Controller {
         }
         // Remove dead brokers from the ISR, so that the new leader does not wait for them.
         if leader.is_some() {
-            let (alive, awaited) = (&self.live_brokers, &self.unreported_brokers);
+            let alive = &self.live_brokers;
+            let awaited = &self.unreported_brokers;
             let may_be_alive = |node: &NodeId| alive.contains_key(node) || awaited.contains(node);
             self.leader_and_isr.in_sync.retain(may_be_alive);
         }

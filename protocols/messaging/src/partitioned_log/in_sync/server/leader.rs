@@ -51,7 +51,8 @@ impl<Q: AtLeast<FairLoss>> LeaderState<Q> {
         settings: &ServerSettings,
         fx: &mut impl Effects<IsrServer<Q>>,
     ) -> Self {
-        let (me, now) = (fx.me(), fx.monotonic());
+        let me = fx.me();
+        let now = fx.monotonic();
         let follower = FollowerState {
             end_index: 0,
             regressed_index: None,
@@ -159,8 +160,9 @@ impl<Q: AtLeast<FairLoss>> LeaderState<Q> {
         if fetch_index >= follower.leader_end_at_last_fetch {
             follower.last_caught_up = fx.monotonic();
         }
-        (follower.end_index, follower.fetch_pending, follower.leader_end_at_last_fetch) =
-            (fetch_index, true, journal.len());
+        follower.end_index = fetch_index;
+        follower.fetch_pending = true;
+        follower.leader_end_at_last_fetch = journal.len();
         let in_sync = &journal.leader_and_isr.in_sync;
         // A new leader underestimates the high watermark until every in-sync replica has fetched, so any change of an
         // earlier epoch may be committed (KAFKA-7128).

@@ -236,7 +236,8 @@ fn queue_holds_only_one_window() {
     sim.engine.scheduler.deferred.window_size = 20_000;
     let outcome = sim.run();
     assert_eq!(outcome.stop_reason, StopReason::Events);
-    let (pending, queued) = (sim.engine.scheduler.pending(), sim.engine.scheduler.queue.len());
+    let pending = sim.engine.scheduler.pending();
+    let queued = sim.engine.scheduler.queue.len();
     assert!(
         pending > 300_000 && queued < 40_000,
         "only one window should be queued, but {queued} of {pending} events are"

@@ -68,7 +68,8 @@ fn equal_times_pop_in_fifo_order() {
 #[test]
 fn ties_stay_in_fifo_order_after_cascading() {
     // The entries are cascaded several times before they are sorted.
-    let (mut queue, mut random) = (CheckedQueue::default(), ChaCha8Rng::seed_from_u64(1));
+    let mut queue = CheckedQueue::default();
+    let mut random = ChaCha8Rng::seed_from_u64(1);
     (0..5000).for_each(|_| queue.push(1_000_000 + draw(&mut random) % 40));
     queue.drain();
 }
@@ -136,7 +137,8 @@ fn ascending_pushes_use_the_wheel_after_one_chunk() {
 #[test]
 fn bottom_spills_when_inserts_get_expensive() {
     // A single distant timer pushes the horizon far out, so all later pushes start as inserts into `bottom`.
-    let (mut queue, mut random) = (CheckedQueue::default(), ChaCha8Rng::seed_from_u64(2));
+    let mut queue = CheckedQueue::default();
+    let mut random = ChaCha8Rng::seed_from_u64(2);
     queue.push(1 << 40);
     for _ in 0..10_000 {
         queue.push((draw(&mut random) % 1000) << 20);
@@ -149,7 +151,8 @@ fn bottom_spills_when_inserts_get_expensive() {
 fn lowering_the_horizon_after_next_at_preserves_order() {
     // `next_at` moves the horizon far past the last popped time and leaves entries on the low levels. Pushing earlier
     // entries then causes a spill. After the spill, the old low levels no longer hold the earliest entries.
-    let (mut queue, mut random) = (CheckedQueue::default(), ChaCha8Rng::seed_from_u64(3));
+    let mut queue = CheckedQueue::default();
+    let mut random = ChaCha8Rng::seed_from_u64(3);
     queue.push(5);
     for _ in 0..500 {
         queue.push(0x12_0000 + draw(&mut random) % 0x4000);
@@ -168,7 +171,8 @@ fn lowering_the_horizon_after_next_at_preserves_order() {
 #[test]
 fn steady_state_does_not_allocate() {
     // The only allocations are the fixed-size chunks and the ring buffer of `bottom`.
-    let (mut event_queue, mut random) = (EventQueue::new(), ChaCha8Rng::seed_from_u64(4));
+    let mut event_queue = EventQueue::new();
+    let mut random = ChaCha8Rng::seed_from_u64(4);
     let mut run_rounds = |queue: &mut EventQueue, count: u32| {
         for handle in 0..count {
             let now = if handle < 3000 && queue.len() < 3000 {
