@@ -26,7 +26,8 @@ pub fn build_id(out: Console) -> &'static str {
         Ok(build) => build,
         Err(error) => {
             out.eprintln(format_args!(
-                "warning: cannot read the running executable ({error}), so earlier results are not reused"
+                "warning: cannot read the running executable ({error}), so earlier results are not \
+                 reused"
             ));
             let now = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
             format!("unknown-{:x}-{}", now.as_nanos(), std::process::id())

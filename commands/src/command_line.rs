@@ -111,7 +111,10 @@ fn command() -> clap::Command {
         groups.push('\n');
     }
     let template = format!(
-        "{{about}}\n\n{{usage-heading}} {{usage}}\n\n{groups}{heading}Options:{heading:#}\n{{options}}{{after-help}}"
+        "{{about}}\n\n\
+         {{usage-heading}} {{usage}}\n\n\
+         {groups}{heading}Options:{heading:#}\n\
+         {{options}}{{after-help}}"
     );
     let shorten = |argument: clap::Arg| {
         let is_common =
@@ -133,36 +136,42 @@ const COMMAND_HINTS: &[(&str, &str)] = &[
     ("keygen", "use `stormglass udp keygen DIR -n COUNT`"),
     (
         "replay",
-        "`stormglass udp replay RUN` replays a UDP run, and `stormglass run FILE --seed N` repeats a simulation",
+        "`stormglass udp replay RUN` replays a UDP run, and `stormglass run FILE --seed N` repeats \
+         a simulation",
     ),
     ("compare", "`stormglass sweep A.ron B.ron --plot compare.svg` compares scenarios"),
     ("report", "`stormglass view` writes the report of a sweep or of a directory of runs"),
     ("fuzz", "`stormglass check FILE --chaos` searches for failures"),
     (
         "search",
-        "`stormglass check FILE` searches for failures, and `stormglass explain WORD` searches the reference",
+        "`stormglass check FILE` searches for failures, and `stormglass explain WORD` searches the \
+         reference",
     ),
     ("snapshot", "`stormglass run FILE --snapshot`, or `--update-snapshots`"),
     ("bench", "`stormglass sweep FILE -s n=4,8,16`"),
     ("visualize", "`stormglass view` shows a run, and `stormglass plot` plots a sweep"),
     (
         "test",
-        "`stormglass run FILE` runs a scenario once, and `stormglass check FILE` searches for failures",
+        "`stormglass run FILE` runs a scenario once, and `stormglass check FILE` searches for \
+         failures",
     ),
     ("simulate", "`stormglass run FILE`"),
     (
         "why",
-        "`stormglass explain latest` explains the latest run, and `stormglass explain latest#9` explains one event",
+        "`stormglass explain latest` explains the latest run, and `stormglass explain latest#9` \
+         explains one event",
     ),
     ("open", "`stormglass view --open`"),
     (
         "draw",
-        "`stormglass view` shows a run in the trace viewer, and `stormglass plot` plots the results of sweeps",
+        "`stormglass view` shows a run in the trace viewer, and `stormglass plot` plots the \
+         results of sweeps",
     ),
     ("log", "`stormglass trace`"),
     (
         "serve",
-        "`stormglass udp run FILE` runs a scenario over real sockets, and `stormglass udp node` runs one node",
+        "`stormglass udp run FILE` runs a scenario over real sockets, and `stormglass udp node` \
+         runs one node",
     ),
     ("playground", "`stormglass view --live` serves the playground"),
     ("fmt", "scenario files have no formatter; `stormglass validate FILE` checks one"),
@@ -198,12 +207,14 @@ const FLAG_HINTS: &[(&str, &str, &str)] = &[
     (
         "run",
         "-s",
-        "`run` has no `-s`; `-p n=5` sets a parameter, `--set PATH=VALUE` sets a field, and `stormglass sweep FILE -s n=4,8` runs several values",
+        "`run` has no `-s`; `-p n=5` sets a parameter, `--set PATH=VALUE` sets a field, and \
+         `stormglass sweep FILE -s n=4,8` runs several values",
     ),
     (
         "trace",
         "--format",
-        "`trace` prints text; use `stormglass export RUN --to jsonl` (or csv, mermaid, ..) for machine-readable output",
+        "`trace` prints text; use `stormglass export RUN --to jsonl` (or csv, mermaid, ..) for \
+         machine-readable output",
     ),
     (
         "plot",
@@ -213,7 +224,8 @@ const FLAG_HINTS: &[(&str, &str, &str)] = &[
     (
         "view",
         "--to",
-        "`view` writes HTML; use `stormglass export RUN --to svg` (or png, mermaid, ..) for other formats",
+        "`view` writes HTML; use `stormglass export RUN --to svg` (or png, mermaid, ..) for other \
+         formats",
     ),
 ];
 
@@ -238,7 +250,8 @@ fn exit_with_error(mut error: clap::Error, registry: &Registry) -> ! {
     }
     if flag.starts_with("--trace <") && value.contains(['.', '/']) {
         exit_with_message(
-            "`--trace` takes a level; every run is saved, and `stormglass export --to jsonl -o FILE` writes its trace",
+            "`--trace` takes a level; every run is saved, and `stormglass export --to jsonl -o \
+             FILE` writes its trace",
         );
     }
     if flag.starts_with("--to") {
@@ -268,7 +281,8 @@ fn exit_with_error(mut error: clap::Error, registry: &Registry) -> ! {
             && takes_scenario
         {
             exit_with_message(&format!(
-                "unknown option `{flag}`: if the scenario has a parameter for `{path}`, use `-p NAME=VALUE`; otherwise use `--set {path}=VALUE`"
+                "unknown option `{flag}`: if the scenario has a parameter for `{path}`, use `-p \
+                 NAME=VALUE`; otherwise use `--set {path}=VALUE`"
             ));
         }
     }
@@ -374,7 +388,8 @@ See also:
     /// List the available protocols, properties, faults, metrics and scenarios
     #[command(
         arg_required_else_help = true,
-        after_help = "`stormglass explain PROTOCOL` lists the settings, operations and properties of one protocol."
+        after_help = "`stormglass explain PROTOCOL` lists the settings, operations and properties \
+            of one protocol."
     )]
     List(ListArgs),
     /// Explain a run, an event or an error code, or search the reference

@@ -176,10 +176,11 @@ pub fn plan_runs_in_ci(
     let scenarios = planned.iter().map(|planned| &planned.scenario);
     for scenario in scenarios.filter(|scenario| scenario.expect.is_empty()) {
         out.note(format_args!(
-                    "warning: {}: the scenario has no `expect`, so it cannot fail (see `{} list properties`)",
-                    scenario.name,
-                    program_name()
-                ));
+            "warning: {}: the scenario has no `expect`, so it cannot fail (see `{} list \
+             properties`)",
+            scenario.name,
+            program_name()
+        ));
     }
     for planned in &planned {
         require_program(&planned.scenario)?;
@@ -187,8 +188,8 @@ pub fn plan_runs_in_ci(
     let mut interposers = planned.iter().flat_map(|it| it.scenario.protocol.hosting.interposer);
     if interposers.any(|interposer| !interposer.is_supported()) {
         out.eprintln(
-            "warning: entropy and clocks can be virtualized only on Linux with dynamically linked glibc; if the \
-                protocol uses them, its runs will be reported as nondeterministic",
+            "warning: entropy and clocks can be virtualized only on Linux with dynamically linked \
+             glibc; if the protocol uses them, its runs will be reported as nondeterministic",
         );
     }
     Ok((sources, planned))
@@ -200,7 +201,8 @@ pub fn check_executable(program: &str, directory: &Path) -> Result<(), Error> {
     let problem = match find(program) {
         _ if !directory.is_dir() => {
             format!(
-                "its `directory`, {}, does not exist; `run` accepts `--set protocol.directory=ABSOLUTE_PATH`",
+                "its `directory`, {}, does not exist; `run` accepts `--set \
+                 protocol.directory=ABSOLUTE_PATH`",
                 directory.display()
             )
         }
@@ -222,8 +224,8 @@ pub fn require_reproducible(scenario: &Scenario) -> Result<(), Error> {
     match scenario.protocol.nodes.is_reproducible() {
         true => Ok(()),
         false => Err(Error::usage(format!(
-            "{}: the nodes run in real time, so a failure cannot be reproduced or minimized; use `{} run`, or \
-                `mode: Supervised` on Linux (see docs/external-nodes.md)",
+            "{}: the nodes run in real time, so a failure cannot be reproduced or minimized; use \
+             `{} run`, or `mode: Supervised` on Linux (see docs/external-nodes.md)",
             scenario.name,
             program_name()
         ))),
@@ -233,7 +235,8 @@ pub fn require_reproducible(scenario: &Scenario) -> Result<(), Error> {
 /// Returns the error for a scenario that needs a permit.
 pub fn consent_required(scenario: impl std::fmt::Display) -> Error {
     Error::usage(format!(
-        "{scenario}: this scenario may come from someone else, and it would start a program; if you trust it, pass `--allow-programs`"
+        "{scenario}: this scenario may come from someone else, and it would start a program; if \
+         you trust it, pass `--allow-programs`"
     ))
 }
 

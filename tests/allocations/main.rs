@@ -88,7 +88,8 @@ fn message_delivery_does_not_allocate() {
     // Allow a few extra allocations, because some buffers grow once more in the longer run.
     assert!(
         long_allocations.saturating_sub(short_allocations) <= 64,
-        "allocations grew from {short_allocations} to {long_allocations} with {messages} more messages"
+        "allocations grew from {short_allocations} to {long_allocations} with {messages} more \
+         messages"
     );
 }
 

@@ -224,9 +224,10 @@ fn every_event_records_its_cause() {
         match event.kind {
             TraceEventKind::Request(_) => assert_eq!(event.cause, 0),
             TraceEventKind::Recv { msg, .. } => {
-                assert!(
-                    matches!(cause.expect("a receive should have a cause").kind, TraceEventKind::Send { msg: sent, .. } if sent == msg)
-                );
+                assert!(matches!(
+                    cause.expect("a receive should have a cause").kind,
+                    TraceEventKind::Send { msg: sent, .. } if sent == msg
+                ));
             }
             TraceEventKind::Timer(_) => assert!(matches!(
                 cause.expect("a timer event should have a cause").kind,

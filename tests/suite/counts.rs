@@ -80,8 +80,8 @@ impl ProtocolVariant {
             _ => MULTICAST,
         };
         let text = format!(
-            "Scenario(name: \"count\", seed: {seed}, nodes: {n}, network: (latency: {delay}), protocol: {}, \
-             links: {links}, workload: [(at: \"1ms\", node: {}, do: {request})], \
+            "Scenario(name: \"count\", seed: {seed}, nodes: {n}, network: (latency: {delay}), \
+             protocol: {}, links: {links}, workload: [(at: \"1ms\", node: {}, do: {request})], \
              stop: (at: \"5s\"), trace: Off, expect: [{}])",
             self.protocol_text(),
             1 + seed % (n - 1),
@@ -181,7 +181,8 @@ fn counters_per_seed(n: u64, seeds: u64, fields: &str) -> Vec<(u64, Counters)> {
     let scenario = |seed| {
         let delay = DELAYS[usize::try_from(seed % 6).expect("the index should fit in a usize")];
         let text = format!(
-            "Scenario(name: \"count\", seed: {seed}, nodes: {n}, network: (latency: {delay}), trace: Off, expect: [], {fields})"
+            "Scenario(name: \"count\", seed: {seed}, nodes: {n}, network: (latency: {delay}), \
+             trace: Off, expect: [], {fields})"
         );
         self::scenario(text)
     };
@@ -370,7 +371,8 @@ fn mutex_entry_cost_matches_formula() {
         }
     }
     for n in 3..=10 {
-        let ring = "protocol: TokenRing(idle_time: \"3ms\"), links: Assumed(Reliable), stop: (at: \"1s\", when: Never)";
+        let ring = "protocol: TokenRing(idle_time: \"3ms\"), links: Assumed(Reliable), stop: (at: \
+            \"1s\", when: Never)";
         let (seed, ring) = &counters_per_seed(n, 1, ring)[0];
         // One message every 10 ms, starting at 3 ms: the token is in flight for 7 ms, and the next node holds it for 3
         // ms.
@@ -410,9 +412,9 @@ fn leader_based_log_cost_matches_formula() {
             }
         }
         let steps = format!(
-            "Scenario(name: \"steps\", nodes: {n}, network: (latency: Fixed(\"7ms\")), trace: Off, {RAFT}, {drift}, \
-             workload: [(at: \"4s\", node: 0, do: Append(\"hello\"))], stop: (at: \"6s\", when: Never), \
-             expect: [\"min(commit_latency) == 14ms\"])"
+            "Scenario(name: \"steps\", nodes: {n}, network: (latency: Fixed(\"7ms\")), trace: Off, \
+             {RAFT}, {drift}, workload: [(at: \"4s\", node: 0, do: Append(\"hello\"))], stop: (at: \
+             \"6s\", when: Never), expect: [\"min(commit_latency) == 14ms\"])"
         );
         let run = run::run(&scenario(steps), RunOptions::default());
         assert_eq!(

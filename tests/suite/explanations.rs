@@ -489,8 +489,12 @@ fn rows_do_not_depend_on_the_text_of_a_payload() {
 fn reliable_links_are_hidden_and_lose_nothing() {
     for links in ["Assumed(Reliable)", "Reliable", "Fifo", "Authenticated", "Tcp"] {
         let text = explain(&format!(
-            r#"nodes: 3, protocol: BestEffortMulticast, links: {links}, faults: [Isolate(node: 2, at: "0s")],
-            workload: [(at: "1ms", node: 0, do: Multicast("x"))], expect: ["eventually validity within 1s"], stop: (at: "2s")"#)).join("\n");
+            r#"nodes: 3, protocol: BestEffortMulticast, links: {links},
+                faults: [Isolate(node: 2, at: "0s")], workload: [(at: "1ms", node: 0,
+                do: Multicast("x"))], expect: ["eventually validity within 1s"],
+                stop: (at: "2s")"#
+        ))
+        .join("\n");
         assert!(text.contains("n2 (delayed"), "{links}: {text}");
         for word in ["lost", "dropped", "Ack", "Msg", "Syn", "retransmit", "delivered"] {
             assert!(!text.contains(word), "{links}: {text}");

@@ -227,7 +227,9 @@ fn only_real_network_code_uses_sockets() {
 #[test]
 fn no_crate_has_unsafe_code() {
     assert!(manifest("").contains("unsafe_code = \"forbid\""));
-    let others = "sim-core/kernel sim-core/engine protocols/registry scenarios/format scenarios/run scenarios/search scenarios/sweep scenarios/history udp/runtime udp/cluster protocols/builtin commands cli";
+    let others = "sim-core/kernel sim-core/engine protocols/registry scenarios/format \
+        scenarios/run scenarios/search scenarios/sweep scenarios/history udp/runtime udp/cluster \
+        protocols/builtin commands cli";
     let families = families().into_iter().map(|it| format!("protocols/{it}"));
     for directory in others.split(' ').map(str::to_owned).chain(families) {
         let manifest = manifest(&directory);

@@ -113,7 +113,12 @@ fn summaries_agree_with_the_elections_in_the_trace() {
         faults: [Isolate(node: Marked("leader_elected"), at: "600ms", for: "1s")])"#;
     let Playback { trace, summaries, .. } =
         playback(&parse(builtin_registry(), text), None).unwrap();
-    let elections = trace.events.iter().filter(|it| matches!(it.kind, TraceEventKind::Mark(name) if trace.string(name) == "leader_elected"));
+    let elections = trace.events.iter().filter(|it| {
+        matches!(
+            it.kind,
+            TraceEventKind::Mark(name) if trace.string(name) == "leader_elected"
+        )
+    });
     let elections: Vec<_> = elections.map(|it| (it.at, it.node)).collect();
     let leaders = summaries.iter().filter(|it| it.2.phase == "leader");
     let mut leaders: Vec<_> = leaders.map(|it| (trace.get(it.0).unwrap().at, it.1)).collect();

@@ -235,7 +235,8 @@ fn budgets_make_liveness_inconclusive() {
         let run = run_buggy("NeverQuiescent", &extra_fields, RunOptions::default());
         assert!(run.verdict == Verdict::Inconclusive, "{stop}: {:?}", run.assertions);
     }
-    let extra_fields = "stop: (at: \"20ms\"), expect: [\"eventually quiescent within 1min\", \"always no_duplication\"]";
+    let extra_fields = "stop: (at: \"20ms\"), expect: [\"eventually quiescent within 1min\", \
+        \"always no_duplication\"]";
     let run = run_buggy("NeverQuiescent", extra_fields, RunOptions::default());
     let statuses: Vec<AssertionStatus> =
         run.assertions.iter().map(|result| result.status).collect();
@@ -310,8 +311,9 @@ fn budget_makes_properties_inconclusive() {
 /// Runs best-effort multicast on 20 nodes. The latency is 70 ms to node 1 and 10 ms to all other nodes.
 fn run_with_slow_node(extra_fields: &str) -> Run {
     run_builtin(&format!(
-        "Scenario(name: \"late\", nodes: 20, protocol: BestEffortMulticast, links: Assumed(Reliable), \
-         network: (latency: Fixed(\"10ms\"), between: [(from: All, to: 1, latency: Fixed(\"70ms\"))]), {extra_fields})"
+        "Scenario(name: \"late\", nodes: 20, protocol: BestEffortMulticast, links: \
+         Assumed(Reliable), network: (latency: Fixed(\"10ms\"), between: [(from: All, to: 1, \
+         latency: Fixed(\"70ms\"))]), {extra_fields})"
     ))
 }
 
@@ -378,9 +380,9 @@ fn budget_makes_statistics_inconclusive() {
 fn budget_during_fault_makes_properties_inconclusive() {
     for (heal, verdict) in [(", until: \"60s\"", Verdict::Inconclusive), ("", Verdict::Fail)] {
         let run = run_builtin(&format!(
-            "Scenario(name: \"one\", nodes: 3, protocol: HeartbeatDetector(every: \"1s\", timeout: \"3s\"), \
-             faults: [Isolate(node: 1, at: \"10s\"{heal})], stop: (at: \"5min\", events: 600), \
-             expect: [\"eventually eventual_strong_accuracy within 10s\"])"
+            "Scenario(name: \"one\", nodes: 3, protocol: HeartbeatDetector(every: \"1s\", timeout: \
+             \"3s\"), faults: [Isolate(node: 1, at: \"10s\"{heal})], stop: (at: \"5min\", events: \
+             600), expect: [\"eventually eventual_strong_accuracy within 10s\"])"
         ));
         assert_eq!(run.verdict, verdict, "{heal}: {:?}", run.assertions);
     }
@@ -389,8 +391,8 @@ fn budget_during_fault_makes_properties_inconclusive() {
 /// A run does not pass if a false `where` condition prevents an expected violation from being checked.
 #[test]
 fn unchecked_expected_violation_does_not_pass() {
-    let extra_fields = "expect: [\"eventually agreement within 1s where n > 99\", \"sometimes delivered_via_relay\"], \
-                params: { \"n\": 1 }, expect_violation: [\"agreement\"]";
+    let extra_fields = "expect: [\"eventually agreement within 1s where n > 99\", \"sometimes \
+        delivered_via_relay\"], params: { \"n\": 1 }, expect_violation: [\"agreement\"]";
     assert_eq!(
         run_eager_multicast(&format!("{ONE_MULTICAST}, {extra_fields}")).verdict,
         Verdict::Inconclusive
@@ -440,8 +442,9 @@ fn fault_draws_do_not_depend_on_list_position() {
 #[test]
 fn repeated_multicasts_are_distinct_messages() {
     let run = run_eager_multicast(
-        "workload: [(every: \"10ms\", at: \"0s\", until: \"50ms\", node: 0, do: Multicast(\"tick\"))], \
-         expect: [\"eventually agreement within 1s\", \"always no_duplication\"]",
+        "workload: [(every: \"10ms\", at: \"0s\", until: \"50ms\", node: 0, do: \
+         Multicast(\"tick\"))], expect: [\"eventually agreement within 1s\", \"always \
+         no_duplication\"]",
     );
     assert_eq!(run.verdict, Verdict::Pass);
     assert!(run.assertions[0].detail.starts_with("5 messages"), "{}", run.assertions[0].detail);
@@ -477,9 +480,11 @@ fn exceeding_fault_tolerance_is_reported() {
         assert_eq!(fault_tolerance_warning(protocol, 7, byzantine, ""), None);
     }
     assert_eq!(fault_tolerance_warning("Bracha(f: 1)", 7, byzantine, ""), Some((2, 1)));
-    let mixed = "Byzantine(node: 2, behavior: [Silent()]), Omission(node: 2, send: 1), Crash(node: 3, at: \"1ms\")";
+    let mixed = "Byzantine(node: 2, behavior: [Silent()]), Omission(node: 2, send: 1), Crash(node: \
+        3, at: \"1ms\")";
     assert_eq!(fault_tolerance_warning("Bracha", 4, mixed, ""), Some((2, 1)));
-    let expected_violation = "expect: [\"eventually totality within 1s\", \"eventually validity within 1s\"], expect_violation: [\"validity\"]";
+    let expected_violation = "expect: [\"eventually totality within 1s\", \"eventually validity \
+        within 1s\"], expect_violation: [\"validity\"]";
     assert_eq!(fault_tolerance_warning("Bracha", 4, byzantine, expected_violation), None);
     let crashes = "Crash(node: [2, 3], at: \"2ms\")";
     assert_eq!(fault_tolerance_warning("UniformMajorityAck", 4, crashes, ""), Some((2, 1)));

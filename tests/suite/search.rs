@@ -41,8 +41,10 @@ fn search_multicast(
 ) -> (Option<(u64, Failure)>, u64) {
     let sources = Sources::new();
     let scenario = scenario(&format!(
-        "(name: \"s\", nodes: 5, protocol: {protocol}, expect: [\"eventually agreement within 1s\", \"always no_duplication\"],
-          workload: [(at: \"0s\", node: 0, do: Multicast(\"a\")), (at: \"5ms\", node: 1, do: Multicast(\"b\"))])"
+        "(name: \"s\", nodes: 5, protocol: {protocol},
+            expect: [\"eventually agreement within 1s\", \"always no_duplication\"],
+            workload: [(at: \"0s\", node: 0, do: Multicast(\"a\")), (at: \"5ms\", node: 1,
+            do: Multicast(\"b\"))])"
     ));
     let chaos = Chaos::for_families(&scenario, families, None);
     let search = Search {
@@ -131,8 +133,8 @@ fn byzantine_nodes_collude() {
 fn fault_free_only_property_is_checked_on_request() {
     let sources = Sources::new();
     let scenario = scenario(
-        "(name: \"s\", nodes: 3, protocol: PerfectDetector, links: Assumed(Reliable), expect: [\"always strong_accuracy\"],
-          stop: (at: \"5s\", when: Never))",
+        "(name: \"s\", nodes: 3, protocol: PerfectDetector, links: Assumed(Reliable),
+            expect: [\"always strong_accuracy\"], stop: (at: \"5s\", when: Never))",
     );
     let chaos = Chaos::for_families(&scenario, &[FaultFamily::Pauses], None);
     let failure_count = |requested: &[String]| {
@@ -161,9 +163,10 @@ fn shrinking_keeps_only_necessary_messages() {
     let loader = scenario_loader(&sources, builtin_registry().entries());
     let original = scenario(
         "(name: \"chat\", nodes: 6, seed: 4, protocol: FifoMulticast(over: BestEffort),
-          network: (latency: Uniform(min: \"1ms\", max: \"30ms\")), expect: [\"always causal_order\", \"deliveries >= 1\"],
-          faults: [Pause(node: 5, at: \"1ms\", for: \"3ms\")],
-          workload: [(every: \"10ms\", count: 8, node: All, do: Multicast(\"hello\"))])",
+            network: (latency: Uniform(min: \"1ms\", max: \"30ms\")),
+            expect: [\"always causal_order\", \"deliveries >= 1\"], faults: [Pause(node: 5,
+            at: \"1ms\", for: \"3ms\")], workload: [(every: \"10ms\", count: 8, node: All,
+            do: Multicast(\"hello\"))])",
     );
     let failures = Failure::from_run(&run(&original, RunOptions::default()));
     let failure = failures.first().expect("reordering should violate causal order");
@@ -182,9 +185,10 @@ fn shrinking_removes_messages_that_only_reset_timers() {
     let sources = Sources::new();
     let loader = scenario_loader(&sources, builtin_registry().entries());
     let original = scenario(
-        "(name: \"s\", nodes: 3, protocol: Raft(pre_vote: false, check_quorum: false, batch: 1, bug: SkipsFirstEntryCheck),
-          faults: [Pause(node: All, when: Mark(\"election\", 1), for: \"700ms\")], expect: [\"always log_matching\"],
-          stop: (at: \"1400ms\", when: Never))",
+        "(name: \"s\", nodes: 3, protocol: Raft(pre_vote: false, check_quorum: false,
+            batch: 1, bug: SkipsFirstEntryCheck), faults: [Pause(node: All,
+            when: Mark(\"election\", 1), for: \"700ms\")], expect: [\"always log_matching\"],
+            stop: (at: \"1400ms\", when: Never))",
     );
     let failures = Failure::from_run(&run(&original, RunOptions::default()));
     let failure = failures.first().expect("two leaders should write conflicting entries");
@@ -237,8 +241,9 @@ fn shrinking_does_not_turn_a_deadlock_into_a_missed_deadline() {
 #[test]
 fn shrinking_adds_no_faults_for_fault_free_only_property() {
     let minimized = shrink_first_failure(
-        "(name: \"s\", nodes: 3, protocol: PerfectDetector, links: Assumed(Reliable), network: (latency: \"3s\"),
-          expect: [\"always strong_accuracy\"], stop: (at: \"20s\", when: Never))",
+        "(name: \"s\", nodes: 3, protocol: PerfectDetector, links: Assumed(Reliable),
+            network: (latency: \"3s\"), expect: [\"always strong_accuracy\"],
+            stop: (at: \"20s\", when: Never))",
     );
     let faults = run(&minimized, RunOptions::default()).faults;
     assert!(faults.iter().all(|fault| fault.fired == 0), "{faults:?}");
@@ -252,8 +257,9 @@ fn shrinking_makes_duplication_explicit() {
     let loader = scenario_loader(&sources, builtin_registry().entries());
     let original = scenario(
         "(name: \"s\", nodes: 4, protocol: BestEffortMulticast, links: Weaker(FairLoss),
-          network: (latency: Uniform(min: \"1ms\", max: \"30ms\"), duplicate: 0.5), expect: [\"always no_duplication\"],
-          workload: [(every: \"10ms\", count: 4, node: All, do: Multicast(\"hello\"))])",
+            network: (latency: Uniform(min: \"1ms\", max: \"30ms\"), duplicate: 0.5),
+            expect: [\"always no_duplication\"], workload: [(every: \"10ms\", count: 4,
+            node: All, do: Multicast(\"hello\"))])",
     );
     let failures = Failure::from_run(&run(&original, RunOptions::default()));
     let failure = failures.first().expect("some message should be delivered twice");
@@ -273,9 +279,10 @@ fn shrinking_names_the_crashing_node() {
     let sources = Sources::new();
     let loader = scenario_loader(&sources, builtin_registry().entries());
     let original = scenario(
-        "(name: \"s\", nodes: 5, protocol: BestEffortMulticast, expect: [\"eventually agreement within 1s\"],
-          faults: [Pause(node: 1, at: \"5ms\", for: \"3ms\"), Crash(node: All, when: AfterSends(2))],
-          workload: [(at: \"10ms\", node: 3, do: Multicast(\"hello\"))])",
+        "(name: \"s\", nodes: 5, protocol: BestEffortMulticast,
+            expect: [\"eventually agreement within 1s\"], faults: [Pause(node: 1, at: \"5ms\",
+            for: \"3ms\"), Crash(node: All, when: AfterSends(2))], workload: [(at: \"10ms\",
+            node: 3, do: Multicast(\"hello\"))])",
     );
     let failures = Failure::from_run(&run(&original, RunOptions::default()));
     let failure = failures.first().expect("the sender's crash should violate agreement");
@@ -296,8 +303,9 @@ fn liveness_violation_shrinks_to_short_run() {
     let sources = Sources::new();
     let loader = scenario_loader(&sources, builtin_registry().entries());
     let original = scenario(
-        "(name: \"s\", nodes: 3, protocol: Raft, network: (loss: 1.0), expect: [\"eventually no_lost_command within 1s\"],
-          workload: [(at: \"10ms\", node: 0, do: Append(\"x\"))], stop: (at: \"40s\", when: Never))",
+        "(name: \"s\", nodes: 3, protocol: Raft, network: (loss: 1.0),
+            expect: [\"eventually no_lost_command within 1s\"], workload: [(at: \"10ms\",
+            node: 0, do: Append(\"x\"))], stop: (at: \"40s\", when: Never))",
     );
     let failures = Failure::from_run(&run(&original, RunOptions::default()));
     let failure =
@@ -315,9 +323,10 @@ fn partially_shrunk_failure_still_fails() {
     let sources = Sources::new();
     let loader = scenario_loader(&sources, builtin_registry().entries());
     let original = scenario(
-        "(name: \"s\", nodes: 9, protocol: BestEffortMulticast, expect: [\"eventually agreement within 1s\"],
-          faults: [Pause(node: 5, at: \"1ms\", for: \"3ms\"), Crash(node: 0, when: AfterSends(2)), Crash(node: 8, at: \"3ms\")],
-          workload: [(every: \"10ms\", count: 8, node: [0, 1], do: Multicast(\"hello\"))])",
+        "(name: \"s\", nodes: 9, protocol: BestEffortMulticast,
+            expect: [\"eventually agreement within 1s\"], faults: [Pause(node: 5, at: \"1ms\",
+            for: \"3ms\"), Crash(node: 0, when: AfterSends(2)), Crash(node: 8, at: \"3ms\")],
+            workload: [(every: \"10ms\", count: 8, node: [0, 1], do: Multicast(\"hello\"))])",
     );
     let failures = Failure::from_run(&run(&original, RunOptions::default()));
     let failure = failures.first().expect("the sender's crash should violate agreement");
@@ -339,9 +348,10 @@ fn shrinking_metric_failure_keeps_workload() {
     let sources = Sources::new();
     let loader = scenario_loader(&sources, builtin_registry().entries());
     let original = scenario(
-        "(name: \"s\", nodes: 4, protocol: EagerMulticast, expect: [\"max(delivery_latency) <= 50ms\"],
-          faults: [Pause(node: 3, at: \"1ms\", for: \"2ms\"), Pause(node: 2, at: \"5ms\", for: \"100ms\")],
-          workload: [(every: \"10ms\", count: 4, node: All, do: Multicast(\"hello\"))])",
+        "(name: \"s\", nodes: 4, protocol: EagerMulticast,
+            expect: [\"max(delivery_latency) <= 50ms\"], faults: [Pause(node: 3, at: \"1ms\",
+            for: \"2ms\"), Pause(node: 2, at: \"5ms\", for: \"100ms\")],
+            workload: [(every: \"10ms\", count: 4, node: All, do: Multicast(\"hello\"))])",
     );
     let failures = Failure::from_run(&run(&original, RunOptions::default()));
     let failure = failures.first().expect("node 2 should deliver late");
@@ -368,8 +378,9 @@ fn inapplicable_faults_are_reported() {
     assert!(!is_applicable("EagerMulticast", 1, FaultFamily::Losses));
     // The queue makes no progress without its broker, so permanent crashes are skipped and only restarts are injected.
     let queue_scenario = scenario(
-        "(name: \"s\", nodes: 3, protocol: Queue, expect: [\"eventually no_lost_message within 1s\"],
-          workload: [(at: \"1ms\", node: 2, do: Publish)])",
+        "(name: \"s\", nodes: 3, protocol: Queue,
+            expect: [\"eventually no_lost_message within 1s\"], workload: [(at: \"1ms\",
+            node: 2, do: Publish)])",
     );
     let chaos =
         Chaos::for_families(&queue_scenario, &[FaultFamily::Crashes, FaultFamily::Restarts], None);

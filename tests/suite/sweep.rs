@@ -390,7 +390,11 @@ fn incompatible_shards_are_rejected() {
     let conflict =
         planned.merge(&[path("a"), path("c")]).expect_err("conflicting results should be rejected");
     assert!(
-        matches!(&conflict, ShardError::ConflictingResults(text) if text.contains("different results")),
+        matches!(
+            &conflict,
+            ShardError::ConflictingResults(text)
+                if text.contains("different results")
+        ),
         "{conflict:?}"
     );
 

@@ -18,7 +18,8 @@ fn every_ignored_test_is_in_a_tier() {
     for (package, _) in SLOW_TIER {
         assert!(script.contains(&format!("-p {package} ")), "{package}");
     }
-    let crates = "adapter cli commands protocols scenarios sim-core tests/adapter tests/allocations tests/suite udp viz/src viz/tests";
+    let crates = "adapter cli commands protocols scenarios sim-core tests/adapter \
+        tests/allocations tests/suite udp viz/src viz/tests";
     let sources = crates.split(' ').flat_map(|it| rust_sources(&root().join(it)));
     for (path, text) in sources {
         let is_in = |directory: &str| path.starts_with(root().join(directory));

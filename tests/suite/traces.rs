@@ -13,9 +13,9 @@ use crate::golden::library_runs;
 
 fn scenario(extra_fields: &str) -> Scenario {
     let text = format!(
-        "Scenario(name: \"traced\", nodes: 9, protocol: EagerMulticast, links: Reliable, \
-         network: (latency: Uniform(min: \"1ms\", max: \"5ms\"), loss: 0.1), \
-         trace: Full, workload: [(at: \"1ms\", node: 0, do: Multicast(\"hello\"))], {extra_fields})"
+        "Scenario(name: \"traced\", nodes: 9, protocol: EagerMulticast, links: Reliable, network: \
+         (latency: Uniform(min: \"1ms\", max: \"5ms\"), loss: 0.1), trace: Full, workload: [(at: \
+         \"1ms\", node: 0, do: Multicast(\"hello\"))], {extra_fields})"
     );
     let mut sources = Sources::new();
     let file = sources.add("traced.ron", text);

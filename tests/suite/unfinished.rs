@@ -75,8 +75,10 @@ fn operations_of_the_other_ports() {
 fn equal_commands_have_their_own_latencies() {
     let [distinct, equal] = [true, false].map(|numbered| {
         let text = format!(
-            r#"(name: "a", nodes: 3, protocol: Raft, expect: ["min(commit_latency) > 1ms"], stop: (at: "1s", when: Never),
-            workload: [(every: "1ms", at: "500ms", count: 20, numbered: {numbered}, node: 0, do: Append("x"))])"#
+            r#"(name: "a", nodes: 3, protocol: Raft,
+                expect: ["min(commit_latency) > 1ms"], stop: (at: "1s", when: Never),
+                workload: [(every: "1ms", at: "500ms", count: 20, numbered: {numbered},
+                node: 0, do: Append("x"))])"#
         );
         run_unexplained(&parse(builtin_registry(), &text)).metrics.measurements
     });
@@ -400,7 +402,13 @@ fn sweep_of_one_point_agrees_with_run() {
             let system = format!(r#"{system}, stop: (at: "400ms", when: {when})"#);
             let mut sources = Sources::new();
             let registry = builtin_registry().entries();
-            let file = sources.add("a.ron", format!(r#"({system}, params: {{"k": 1}}, sweep: (vary: {{"k": [1]}}, seeds: 1, expect: {of_sweep:?}))"#));
+            let file = sources.add(
+                "a.ron",
+                format!(
+                    r#"({system}, params: {{"k": 1}}, sweep: (vary: {{"k": [1]}}, seeds: 1,
+                expect: {of_sweep:?}))"#
+                ),
+            );
             let plan =
                 sweep::plan(&mut sources, file, &Overrides::default(), &[None], registry).unwrap();
             let scenario = plan.scenario(&sources, &plan.runs[0], registry).unwrap();

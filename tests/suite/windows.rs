@@ -28,8 +28,9 @@ fn run_gossip(faults: &str, expect: &str) -> Run {
 fn delivery_ratio_is_computed_per_window() {
     let isolated = run_gossip(
         "Isolate(node: 1..=9, at: \"2s\", until: \"4s\")",
-        "\"delivery_ratio before 2s > 0.95\", \"delivery_ratio between 2s and 4s < 0.15\",
-        \"residue between 2s and 4s > 0.85\", \"delivery_ratio after 4s > 0.95\", \"recovery(delivery_ratio > 0.95) <= 1s\"",
+        "\"delivery_ratio before 2s > 0.95\",
+            \"delivery_ratio between 2s and 4s < 0.15\", \"residue between 2s and 4s > 0.85\",
+            \"delivery_ratio after 4s > 0.95\", \"recovery(delivery_ratio > 0.95) <= 1s\"",
     );
     assert_eq!(isolated.verdict, Verdict::Pass, "{:?}", isolated.assertions);
     // A crashed node does not lower the delivery ratio of the others.
@@ -42,13 +43,13 @@ fn delivery_ratio_is_computed_per_window() {
 
 #[test]
 fn stale_read_report_names_missed_write() {
-    let stale = run(
-        "Scenario(name: \"stale\", seed: 1, nodes: 5, network: (latency: Uniform(min: \"1ms\", max: \"5ms\")),
-    protocol: QuorumRegister(read: 2, write: 2), links: Assumed(Reliable),
-    workload: [(at: \"1ms\", node: 0, do: Write(\"old\")), (at: \"200ms\", node: 0, do: Write(\"new\")), (at: \"300ms\", node: 4, do: Read)],
-    faults: [Partition(groups: [[0, 1], [2, 3, 4]], at: \"100ms\", until: \"2s\")],
-    expect: [\"always linearizability\"])",
-    );
+    let stale = run("Scenario(name: \"stale\", seed: 1, nodes: 5,
+            network: (latency: Uniform(min: \"1ms\", max: \"5ms\")),
+            protocol: QuorumRegister(read: 2, write: 2), links: Assumed(Reliable),
+            workload: [(at: \"1ms\", node: 0, do: Write(\"old\")), (at: \"200ms\", node: 0,
+            do: Write(\"new\")), (at: \"300ms\", node: 4, do: Read)],
+            faults: [Partition(groups: [[0, 1], [2, 3, 4]], at: \"100ms\", until: \"2s\")],
+            expect: [\"always linearizability\"])");
     let explanation: Vec<String> =
         stale.assertions[0].explanation.iter().map(ToString::to_string).collect();
     let mentions = |phrases: &[&str]| {

@@ -70,11 +70,22 @@ pub fn render_html(
     let light = css_variables(Theme::Light);
     let dark = css_variables(Theme::Dark);
     let mut out = format!(
-        "<!DOCTYPE html>\n<html lang=\"en\">\n<head>\n<meta charset=\"utf-8\">\n\
-         <meta http-equiv=\"Content-Security-Policy\" content=\"default-src 'none'; style-src 'unsafe-inline'\">\n\
-         <meta name=\"viewport\" content=\"width=device-width\">\n<meta name=\"color-scheme\" content=\"light dark\">\n\
-         <title>{title}</title>\n<style>\n:root{{color-scheme:light dark;{light}}}\n\
-         @media (prefers-color-scheme:dark){{:root{{{dark}}}}}\n{STYLE}</style>\n</head>\n<body>\n<h1>{title}</h1>\n"
+        "<!DOCTYPE html>\n\
+         <html lang=\"en\">\n\
+         <head>\n\
+         <meta charset=\"utf-8\">\n\
+         <meta http-equiv=\"Content-Security-Policy\" content=\"default-src 'none'; style-src \
+         'unsafe-inline'\">\n\
+         <meta name=\"viewport\" content=\"width=device-width\">\n\
+         <meta name=\"color-scheme\" content=\"light dark\">\n\
+         <title>{title}</title>\n\
+         <style>\n\
+         :root{{color-scheme:light dark;{light}}}\n\
+         @media (prefers-color-scheme:dark){{:root{{{dark}}}}}\n\
+         {STYLE}</style>\n\
+         </head>\n\
+         <body>\n\
+         <h1>{title}</h1>\n"
     );
     if !introduction.is_empty() {
         let _ = writeln!(out, "<p>{}</p>", escape(introduction));
@@ -104,7 +115,8 @@ fn run_links_table(RunLinks { title, header, points }: &RunLinks) -> String {
     let names: String =
         names.map(|name| format!("<th scope=\"col\">{}</th>", escape(name))).collect();
     let mut out = format!(
-        "<section>\n<div class=\"numbers\" tabindex=\"0\">\n<table>\n<caption>Runs of {}</caption>\n<thead><tr>{names}</tr></thead>\n<tbody>\n",
+        "<section>\n<div class=\"numbers\" tabindex=\"0\">\n<table>\n<caption>Runs of \
+         {}</caption>\n<thead><tr>{names}</tr></thead>\n<tbody>\n",
         escape(title)
     );
     for PointLinks { values, links } in points {

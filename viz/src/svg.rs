@@ -114,7 +114,8 @@ impl Painter for Svg<'_> {
         };
         let _ = writeln!(
             self.out,
-            "<path d=\"{}\" fill=\"none\" stroke=\"{}\" stroke-width=\"{}\" stroke-linejoin=\"round\"{dashes}/>",
+            "<path d=\"{}\" fill=\"none\" stroke=\"{}\" stroke-width=\"{}\" \
+             stroke-linejoin=\"round\"{dashes}/>",
             path(points),
             (self.paint)(role),
             format_number(width),

@@ -110,7 +110,8 @@ fn power_law_fit_reports_confidence_interval() {
         chart.notes,
         [
             "Varied together with n: k.",
-            "Fit: 10·n^1.50, exponent 1.46 to 1.54 (95 %); form: none; the closest is n·log n (12% error)."
+            "Fit: 10·n^1.50, exponent 1.46 to 1.54 (95 %); form: none; the closest is n·log n (12% \
+             error)."
         ]
     );
 }
@@ -127,7 +128,8 @@ fn columns_have_units_and_missing_values_are_reported() {
         chart.notes[..2],
         [
             "Runs that did not pass: 5 of 10 for eager, k = 1 and no-relay, k = 1.",
-            "Runs without a value, which are omitted: 5 of 10 for eager, k = 1 and no-relay, k = 1."
+            "Runs without a value, which are omitted: 5 of 10 for eager, k = 1 and no-relay, k = \
+             1."
         ]
     );
     let chart = &panels(metric("passed"))[0];
@@ -181,7 +183,8 @@ fn invalid_names_get_suggestions() {
     let error = |spec| charts(&[results()], &spec).expect_err("the name is invalid").to_string();
     assert_eq!(
         error(metric("mesages")),
-        "the results have no `mesages` (did you mean `messages`?); expected one of n, k, messages, steps, rounds, delivery, passed"
+        "the results have no `mesages` (did you mean `messages`?); expected one of n, k, messages, \
+         steps, rounds, delivery, passed"
     );
     assert!(!error(metric("temperature")).contains("did you mean"));
     assert!(error(metric("rounds")).ends_with("`--measure 'rounds'`"));

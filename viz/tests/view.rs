@@ -54,7 +54,14 @@ fn trace() -> Trace {
 
 #[test]
 fn embedded_run_contains_no_markup() {
-    let result = json!({ "scenario": "all-kinds", "seed": u64::MAX, "nodes": 2, "params": {}, "properties": [], "faults": [] });
+    let result = json!({
+        "scenario": "all-kinds",
+        "seed": u64::MAX,
+        "nodes": 2,
+        "params": {},
+        "properties": [],
+        "faults": [],
+    });
     let trace = trace();
     let run = ViewerRun {
         summaries: &[],

@@ -160,7 +160,12 @@ impl<M: StateMachine<Message = Message>> Program<M> {
             output: VecDeque::new(),
         };
         let names: Vec<String> = (0..servers).map(|node| NodeId(node).to_string()).collect();
-        let mut init = json!({"type": "init", "msg_id": Self::INIT_ID, "node_id": me.to_string(), "node_ids": names});
+        let mut init = json!({
+            "type": "init",
+            "msg_id": Self::INIT_ID,
+            "node_id": me.to_string(),
+            "node_ids": names,
+        });
         if let Some(record) = records.unwrap_or_default().last() {
             init["disk"] = serde_json::from_str(record).unwrap_or_default();
         }
@@ -225,8 +230,12 @@ impl<M: StateMachine<Message = Message>> Program<M> {
                 "was busy for more than {} (`busy_timeout`); {}",
                 self.settings.busy_timeout,
                 match self.settings.mode {
-                    Mode::Library => "look for an endless loop, and check that the program implements `Library` mode",
-                    _ => "look for an endless loop, and replace polling with a blocking call or a sleep",
+                    Mode::Library =>
+                        "look for an endless loop, and check that the program implements `Library` \
+                         mode",
+                    _ =>
+                        "look for an endless loop, and replace polling with a blocking call or a \
+                         sleep",
                 }
             ))))),
         };
@@ -255,7 +264,8 @@ impl<M: StateMachine<Message = Message>> Program<M> {
                     return None;
                 }
                 _ => self.fail(format!(
-                    "wrote a line to stdout that is not a message; log to stderr instead\n    line: {}\n    error: {error}",
+                    "wrote a line to stdout that is not a message; log to stderr instead\n    \
+                     line: {}\n    error: {error}",
                     excerpt()
                 )),
             },
@@ -273,8 +283,9 @@ impl<M: StateMachine<Message = Message>> Program<M> {
         self.sent = (second, if self.sent.0 == second { self.sent.1 + 1 } else { 1 });
         if self.sent.1 > self.settings.max_message_rate {
             self.fail(format!(
-                "sent more than {} messages in one second (`max_message_rate`); this message storm often means that \
-                    nodes forward or acknowledge the same messages forever\n    line: {}",
+                "sent more than {} messages in one second (`max_message_rate`); this message storm \
+                 often means that nodes forward or acknowledge the same messages forever\n    \
+                 line: {}",
                 self.settings.max_message_rate,
                 excerpt()
             ));

@@ -208,7 +208,11 @@ impl Object {
         let mut missed = Vec::from_iter(history.take_while(|it| it.id != seen));
         missed.reverse();
         if missed.first().is_some_and(|it| it.previous.is_none() && it.depth > 0) {
-            return Err(Failure::Fatal("a Python object has handled too many events to be copied; start from an earlier event".to_owned()));
+            return Err(Failure::Fatal(
+                "a Python object has handled too many events to be copied; start from an earlier \
+                 event"
+                    .to_owned(),
+            ));
         }
         let replayed = Vec::from_iter(missed.iter().map(|it| it.input.as_str())).join(",");
         let dropped = std::mem::take(&mut host.dropped);

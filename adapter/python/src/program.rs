@@ -135,7 +135,10 @@ impl Program {
     }
 
     fn import(permit: Permit, source: Source) -> Result<&'static Program, String> {
-        let executable = find_executable().ok_or("Python was not found; install Python 3.9 or later, or set `STORMGLASS_PYTHON` to its path")?;
+        let executable = find_executable().ok_or(
+            "Python was not found; install Python 3.9 or later, or set `STORMGLASS_PYTHON` to its \
+             path",
+        )?;
         let (interpreter, description) =
             start(permit, &executable, &source).map_err(Failure::into_message)?;
         let description: &Description = Box::leak(Box::new(description));

@@ -138,7 +138,8 @@ impl<P: AsyncProtocol> StateMachine for Async<P> {
             }
         }
         panic!(
-            "the tasks were polled {POLLS_MAX} times without waiting for a message, a request or a timer"
+            "the tasks were polled {POLLS_MAX} times without waiting for a message, a request or a \
+             timer"
         );
     }
 

@@ -21,8 +21,8 @@ impl Kind {
         let mut known = KINDS.iter().map(|slot| slot.get_or_init(|| word.into()));
         let Some(kind) = known.find(|kind| ***kind == *word) else {
             panic!(
-                "there are more than {KINDS_MAX} kinds of messages and timers, such as `{word}`; start each \
-                    description with a fixed word, such as the name of an enum variant"
+                "there are more than {KINDS_MAX} kinds of messages and timers, such as `{word}`; \
+                 start each description with a fixed word, such as the name of an enum variant"
             );
         };
         Some(Kind(kind))

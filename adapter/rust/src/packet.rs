@@ -37,8 +37,8 @@ impl<M: StateMachine> Packet<M> {
         let bytes = postcard::to_allocvec(message).ok();
         bytes.and_then(Packet::from_bytes).unwrap_or_else(|| {
             panic!(
-                "postcard cannot encode and decode this `{}`; encode it with another format, such as JSON, and use \
-                    `type Message = Vec<u8>`",
+                "postcard cannot encode and decode this `{}`; encode it with another format, such \
+                 as JSON, and use `type Message = Vec<u8>`",
                 std::any::type_name::<M::Message>()
             )
         })

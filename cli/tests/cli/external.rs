@@ -88,7 +88,8 @@ impl Project {
         let is_match = actual == Some(code) && expected.iter().all(|part| text.contains(part));
         assert!(
             is_match,
-            "`{command}` should exit with {code} and print {expected:?}, but exited with {actual:?}:\n{text}"
+            "`{command}` should exit with {code} and print {expected:?}, but exited with \
+             {actual:?}:\n{text}"
         );
         text
     }
@@ -373,9 +374,11 @@ fn edited_scenario_is_not_overwritten() {
 #[test]
 fn every_workload_and_nemesis_gives_a_valid_scenario() {
     let project = Project::with_script("#!/bin/sh");
-    let workloads = "echo unique-ids broadcast g-set g-counter pn-counter kafka lin-kv txn-rw-register txn-list-append";
+    let workloads = "echo unique-ids broadcast g-set g-counter pn-counter kafka lin-kv \
+        txn-rw-register txn-list-append";
     for (workload, nodes) in workloads.split(' ').zip([2, 3, 4, 5].into_iter().cycle()) {
-        let options = "--nemesis partition,pause,kill,clock --nemesis-interval 2.5 --concurrency 3n --availability 0.5";
+        let options = "--nemesis partition,pause,kill,clock --nemesis-interval 2.5 --concurrency \
+            3n --availability 0.5";
         project.expect(
             &format!("maelstrom -w {workload} --bin ./node --nodes {nodes} --rate 62.5 {options}"),
             5,
@@ -453,7 +456,8 @@ fn closed_loops_and_final_reads_separate_slow_from_stale() {
     let project = Project::with_handler(STORE);
     let test = |options| {
         format!(
-            "maelstrom test --bin node --nodes n1 --concurrency 2n --rate 1000 --time-limit 1 --availability total -w {options}"
+            "maelstrom test --bin node --nodes n1 --concurrency 2n --rate 1000 --time-limit 1 \
+             --availability total -w {options}"
         )
     };
     for (workload, violation) in [

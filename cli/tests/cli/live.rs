@@ -37,7 +37,12 @@ impl Server {
     fn send(&self, request: &str, headers: &str, body: &str) -> String {
         let mut stream = TcpStream::connect(&self.host).unwrap();
         let text = format!(
-            "{request} HTTP/1.1\r\n{headers}\r\nConnection: close\r\nContent-Length: {}\r\n\r\n{body}",
+            "{request} HTTP/1.1\r\n\
+             {headers}\r\n\
+             Connection: close\r\n\
+             Content-Length: {}\r\n\
+             \r\n\
+             {body}",
             body.len()
         );
         stream.write_all(text.as_bytes()).unwrap();
@@ -112,7 +117,13 @@ fn uses_only_the_files_and_programs_of_the_named_scenario() {
         (python, "cannot choose a program"),
     ] {
         for name in ["run", "search", "sweep", "state", "edit"] {
-            let parameters = json!({ "protocols": [], "with_faults": true, "node": 0, "event": 1, "action": { "drop": { "send": 3 } } });
+            let parameters = json!({
+                "protocols": [],
+                "with_faults": true,
+                "node": 0,
+                "event": 1,
+                "action": { "drop": { "send": 3 } },
+            });
             let reply = server.call(name, &text, parameters);
             assert!(reply["error"].to_string().contains(reason), "{reply}");
         }

@@ -10,8 +10,16 @@ use crate::common::{stormglass, temp_dir, to_text};
 fn positions_count_utf16_code_units() {
     let text = "(nodes: 3,\r\nname: \"a\", /* 🌩 */ protocol: Raft, sede: 1)";
     let document = json!({ "uri": "file:///a.ron", "text": text });
-    let at = |character| json!({ "textDocument": document, "position": { "line": 1, "character": character } });
-    let change = json!({ "textDocument": document, "contentChanges": [{ "text": text.replace("sede", "seed") }] });
+    let at = |character| {
+        json!({
+            "textDocument": document,
+            "position": { "line": 1, "character": character },
+        })
+    };
+    let change = json!({
+        "textDocument": document,
+        "contentChanges": [{ "text": text.replace("sede", "seed") }],
+    });
     let messages = [
         json!({ "id": 1, "method": "initialize" }),
         json!({ "method": "textDocument/didOpen", "params": at(0) }),
@@ -29,7 +37,12 @@ fn positions_count_utf16_code_units() {
     let bodies = stdout.split("Content-Length").filter_map(|it| Some(&it[it.find('{')?..]));
     let replies: Vec<Value> = bodies.map(|it| serde_json::from_str(it).unwrap()).collect();
 
-    let range = |start, end| json!({ "start": { "line": 1, "character": start }, "end": { "line": 1, "character": end } });
+    let range = |start, end| {
+        json!({
+            "start": { "line": 1, "character": start },
+            "end": { "line": 1, "character": end },
+        })
+    };
     let errors = |reply: &Value| -> Vec<Value> {
         reply["params"]["diagnostics"]
             .as_array()

@@ -225,7 +225,8 @@ fn guide_images_match_their_commands() {
     let directory = temp_dir();
     let dir = directory.path();
     run_successfully(dir, &["sweep", "multicast-cost", "--all-variants", "--plot", "cost.svg"]);
-    let compare = "sweep best-effort eager push bracha sequencer isis -s n=16,32,64..=256 --seeds 10 --plot compare.svg";
+    let compare = "sweep best-effort eager push bracha sequencer isis -s n=16,32,64..=256 --seeds \
+        10 --plot compare.svg";
     run_successfully(dir, &compare.split(' ').collect::<Vec<_>>());
     for (name, axes) in [
         ("demers-counter", ["-x", "k", "-y", "residue", "--log-y"]),

@@ -12,9 +12,15 @@ use crate::prerequisites::has_namespaces;
 fn project(program: &str, [server, client]: [&str; 2], fields: &str) -> Project {
     let project =
         Project::with_python(&repository_file(&format!("cli/tests/inputs/servers/{program}")));
-    project.write("s.ron", &format!(
-        r#"(name: "s", nodes: 2, network: (fifo: true), {fields}, protocol: Servers(workload: GSet,
-            servers: {{"db": (command: "/scenario/node {server}")}}, client: "/scenario/node {client}"))"#));
+    project.write(
+        "s.ron",
+        &format!(
+            r#"(name: "s", nodes: 2, network: (fifo: true), {fields},
+            protocol: Servers(workload: GSet,
+            servers: {{"db": (command: "/scenario/node {server}")}},
+            client: "/scenario/node {client}"))"#
+        ),
+    );
     project
 }
 
@@ -110,7 +116,9 @@ fn an_explanation_names_the_damaged_file_that_was_read() {
         return;
     }
     let project = store("lazy", r#"Crash(node: "db", at: "1.1s", for: "0.5s")"#);
-    let writes = "import os\nif not os.path.exists('log'):\n    files = [open(name, 'w') for name in ['log', *map(str, range(30))]]\n    os.sync()\n    for file in files[1:]: print('x' * 50_000, file=file, flush=True)\n";
+    let writes = "import os\nif not os.path.exists('log'):\n    files = [open(name, 'w') for name \
+        in ['log', *map(str, range(30))]]\n    os.sync()\n    for file in files[1:]: print('x' * \
+        50_000, file=file, flush=True)\n";
     let program = repository_file("cli/tests/inputs/servers/store.py").replace(
         "os.pread(log, 9999, 0)",
         "(os.write(2, b'noise\\n') and open('log', 'rb').read())",
@@ -192,9 +200,14 @@ fn a_cluster_without_a_final_read_does_not_pass() {
         return;
     }
     let project = Project::with_script("");
-    project.write("s.ron", r##"(name: "s", nodes: 2, protocol: Servers(workload: LinKv, servers: {"db": (command: "sleep 99")},
-            client: r#"read line; echo '{"type": "write_ok", "in_reply_to": 1}'; sleep 99"#), expect: ["always linearizability"],
-            workload: [(at: "1s", node: 1, do: Put), (at: "2s", node: 1, do: FinalRead)], stop: (at: "9s", when: Never))"##);
+    project.write(
+        "s.ron",
+        r##"(name: "s", nodes: 2, protocol: Servers(workload: LinKv,
+        servers: {"db": (command: "sleep 99")},
+        client: r#"read line; echo '{"type": "write_ok", "in_reply_to": 1}'; sleep 99"#),
+        expect: ["always linearizability"], workload: [(at: "1s", node: 1, do: Put), (at: "2s",
+        node: 1, do: FinalRead)], stop: (at: "9s", when: Never))"##,
+    );
     project.expect("run s.ron", 3, &["no final read succeeded"]);
 }
 
@@ -210,8 +223,14 @@ fn the_scenario_in_the_guide_is_valid() {
 fn self_driven(program: &str, server: &str, client: &str, settings: &str, fields: &str) -> Project {
     let project =
         Project::with_python(&repository_file(&format!("cli/tests/inputs/servers/{program}")));
-    project.write("s.ron", &format!(
-        r#"(name: "s", nodes: 2, stop: (at: "3s", when: Never), protocol: Servers(servers: {{"db": ({server})}}, client: {client:?}, {settings}), {fields})"#));
+    project.write(
+        "s.ron",
+        &format!(
+            r#"(name: "s", nodes: 2, stop: (at: "3s", when: Never),
+            protocol: Servers(servers: {{"db": ({server})}}, client: {client:?}, {settings}),
+            {fields})"#
+        ),
+    );
     project
 }
 
@@ -410,7 +429,8 @@ fn a_power_loss_changes_no_file_of_the_host() {
     std::fs::create_dir(host.path().join("shm")).unwrap();
     host.write("shm/file", "kept");
     let command = format!(
-        "test -e /old || {{ mkdir /old; mv /dev/shm /run /old; mv /dev /old/dev; ln -s {0} /dev; ln -s {0} /run; sync; }}; sleep 99",
+        "test -e /old || {{ mkdir /old; mv /dev/shm /run /old; mv /dev /old/dev; ln -s {0} /dev; \
+         ln -s {0} /run; sync; }}; sleep 99",
         host.path().display()
     );
     let project = self_driven(
@@ -435,9 +455,14 @@ fn an_operation_without_a_response_is_not_availability() {
         return;
     }
     let project = Project::with_script("");
-    project.write("s.ron", r##"(name: "s", nodes: 2, protocol: Servers(workload: GSet, servers: {"db": (command: "sleep 99")},
-            client: r#"read line; echo '{"type": "add_ok", "in_reply_to": 1}'; sleep 99"#), expect: ["eventually availability within 1s"],
-            workload: [(clients: 1, at: "1s", until: "2s", node: 1, do: Broadcast)], stop: (at: "4s", when: Never))"##);
+    project.write(
+        "s.ron",
+        r##"(name: "s", nodes: 2, protocol: Servers(workload: GSet,
+        servers: {"db": (command: "sleep 99")},
+        client: r#"read line; echo '{"type": "add_ok", "in_reply_to": 1}'; sleep 99"#),
+        expect: ["eventually availability within 1s"], workload: [(clients: 1, at: "1s",
+        until: "2s", node: 1, do: Broadcast)], stop: (at: "4s", when: Never))"##,
+    );
     project.expect("run s.ron", 3, &["has had no response since"]);
 }
 
@@ -470,7 +495,8 @@ fn random_faults_reach_the_startup_and_the_clients_and_grow_with_the_window() {
     // Only the first run of a search that fails is reported, so each client fails for one kind of fault.
     let stamp = "$(date +%s%3N)";
     let pause = format!(
-        "for i in $(seq 30); do a={stamp}; sleep 0.05; test $(({stamp} - a)) -lt 150 || exit 1; done"
+        "for i in $(seq 30); do a={stamp}; sleep 0.05; test $(({stamp} - a)) -lt 150 || exit 1; \
+         done"
     );
     self_driven("race.py", IDLE, &pause, "", "").expect(
         "check s.ron --chaos pauses --fail-fast --seeds 60",
@@ -493,7 +519,14 @@ fn random_faults_reach_the_startup_and_the_clients_and_grow_with_the_window() {
             "client",
             r#"exec sed -u 's/.*"msg_id":\([0-9]*\).*/{"type": "add_ok", "in_reply_to": \1}/'"#,
         );
-        project.write("s.ron", &format!(r#"(name: "s", nodes: 2, protocol: Servers(workload: GSet, servers: {{"db": (command: {server:?})}}, client: "sh /scenario/client"), {fields})"#));
+        project.write(
+            "s.ron",
+            &format!(
+                r#"(name: "s", nodes: 2, protocol: Servers(workload: GSet,
+            servers: {{"db": (command: {server:?})}}, client: "sh /scenario/client"),
+            {fields})"#
+            ),
+        );
         project.expect("check s.ron --chaos restarts --fail-fast --seeds 100", code, &[]);
     }
 }
@@ -558,10 +591,16 @@ fn reads_and_writes_do_not_hide_an_outage_of_each_other() {
             ("eventually availability within 9s", 3, format!("the last {noun} at client failed")),
             ("always valid_responses", 3, format!("the last {noun} at client did not succeed")),
         ] {
-            project.write("s.ron", &format!(
-                r#"(name: "s", nodes: 2, protocol: Servers(workload: GSet, servers: {{"db": ({IDLE})}}, client: "sh /scenario/client.sh"),
-                workload: [(at: 1s, every: 500ms, count: 8, node: 1, do: Broadcast), (at: 1.2s, every: 500ms, count: 8, node: 1, do: Read),
-                (at: 5s, node: 1, do: {last})], expect: "{assertion}", stop: (at: 6s, when: Never))"#));
+            project.write(
+                "s.ron",
+                &format!(
+                    r#"(name: "s", nodes: 2, protocol: Servers(workload: GSet,
+                    servers: {{"db": ({IDLE})}}, client: "sh /scenario/client.sh"),
+                    workload: [(at: 1s, every: 500ms, count: 8, node: 1, do: Broadcast),
+                    (at: 1.2s, every: 500ms, count: 8, node: 1, do: Read), (at: 5s, node: 1,
+                    do: {last})], expect: "{assertion}", stop: (at: 6s, when: Never))"#
+                ),
+            );
             project.expect("run s.ron", code, &[&text]);
         }
     }

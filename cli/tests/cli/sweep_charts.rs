@@ -296,7 +296,8 @@ fn more_jobs_do_not_multiply_the_resident_memory() {
             "every: Uniform(8ms, 10ms), until: 720ms, size: 50KiB",
         ),
         (
-            "nodes: 1400, topology: ErdosRenyi(p: 0.1), protocol: PushGossip(fanout: 1), links: Assumed(Reliable)",
+            "nodes: 1400, topology: ErdosRenyi(p: 0.1), protocol: PushGossip(fanout: 1), links: \
+             Assumed(Reliable)",
             "at: 1ms",
         ),
     ] {

@@ -185,7 +185,8 @@ fn format_verdict(result: &HistoryReport) -> (String, Exit) {
         if let Some(value) = &violation.unwritten_value {
             let option = shell_quote(value);
             text += &format!(
-                "  hint {value} was never written; if it is the initial value, add `--initial {option}`\n"
+                "  hint {value} was never written; if it is the initial value, add `--initial \
+                 {option}`\n"
             );
         }
         return (text, Exit::Violated);
@@ -201,7 +202,8 @@ fn format_verdict(result: &HistoryReport) -> (String, Exit) {
         inconclusive_keys => {
             let count = inconclusive_keys.len();
             let text = format!(
-                "?      inconclusive for {count} of {keys} object{}: the search reached its step limit or `--memory`\n",
+                "?      inconclusive for {count} of {keys} object{}: the search reached its step \
+                 limit or `--memory`\n",
                 plural(keys)
             );
             (text, Exit::Inconclusive)

@@ -260,7 +260,8 @@ fn format_header(
     let title = [out.style(Style::Bold, &scenario.name), start, format_params(scenario), protocol];
     let title: Vec<String> = title.into_iter().filter(|part| !part.is_empty()).collect();
     format!(
-        "{}\n  bounds     {}, {}, {losses}, {}, {}{unused_timers}\n  explored   {} ({} quiescent), {}, depth {}\n\n",
+        "{}\n  bounds     {}, {}, {losses}, {}, {}{unused_timers}\n  explored   {} ({} quiescent), \
+         {}, depth {}\n\n",
         title.join("   "),
         count(bounds.crashes, "crash", "crashes"),
         count(bounds.restarts, "restart", "restarts"),
@@ -324,13 +325,15 @@ fn format_verdict(out: Console, explored: &ExploredScenario, stop_reason: &str) 
         (ExplorationEnd::Violated(found), _) => {
             let steps: String = found.steps.iter().map(|step| format!("\n  {step}")).collect();
             inconclusive(format!(
-                "the simulator did not reproduce this counterexample; it may need stopped clocks, or a checker may depend on time{steps}"
+                "the simulator did not reproduce this counterexample; it may need stopped clocks, \
+                 or a checker may depend on time{steps}"
             ))
         }
         (ExplorationEnd::Stopped, _) => {
             let steps = pluralize(exploration.progress.depth.into(), "step");
             inconclusive(format!(
-                "{stop_reason}; all executions of up to {steps} are safe (reduce the nodes, the bounds or the workload)"
+                "{stop_reason}; all executions of up to {steps} are safe (reduce the nodes, the \
+                 bounds or the workload)"
             ))
         }
         (_, Verdict::Pass) if has(|it| matches!(it, ExploredStatus::Searched(_))) => (
@@ -342,8 +345,9 @@ fn format_verdict(out: Console, explored: &ExploredScenario, stop_reason: &str) 
             "PROVEN",
             Style::Success,
             format!(
-                "no execution within these bounds has a violation   {collision}\n         \
-                 The proof omits deadlines, livelocks, corrupted messages, and Byzantine, omission, clock and disk faults."
+                "no execution within these bounds has a violation   {collision}\n         The \
+                 proof omits deadlines, livelocks, corrupted messages, and Byzantine, omission, \
+                 clock and disk faults."
             ),
         ),
         _ if has(|it| matches!(it, ExploredStatus::Inconclusive(_))) => {

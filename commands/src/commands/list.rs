@@ -108,7 +108,8 @@ fn format_scenarios(registry: &Registry) -> String {
         text.push_str(&format!("  {name:<width$}  {}\n", format::scenario_summary(file)));
     }
     text.push_str(
-        "\n`stormglass run NAME` runs a scenario, and `stormglass new scenario --copy NAME` copies it.\n",
+        "\n`stormglass run NAME` runs a scenario, and `stormglass new scenario --copy NAME` copies \
+         it.\n",
     );
     text
 }
@@ -162,7 +163,8 @@ fn format_protocols(registry: &Registry, reference: &Reference, layout: TableLay
             ["NAME", "DESCRIPTION", "LINKS", "MESSAGES"],
             families.zip(rows).collect(),
         );
-        let hint = "`stormglass explain NAME` shows the parameters of one protocol. `stormglass list protocols -v` shows them all.";
+        let hint = "`stormglass explain NAME` shows the parameters of one protocol. `stormglass \
+            list protocols -v` shows them all.";
         return format!("{text}\n{hint}\n");
     }
     let header = ["NAME", "DESCRIPTION", "LINKS", "MESSAGES (no faults)", "SOURCE"];

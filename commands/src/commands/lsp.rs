@@ -105,20 +105,39 @@ impl Server<'_> {
         let mut sources = format::library_sources(self.registry);
         let file = sources.add(percent_decode_str(path).decode_utf8_lossy(), text);
         let diagnostics = validate(&sources, file, &Overrides::default(), self.registry.entries());
-        diagnostics.into_iter().map(|it| {
-            let diagnostic = json!({
-                    "range": to_range(sources.text(file), if it.span.source == file { it.span.range() } else { 0..0 }),
-                    "severity": if it.severity == Severity::Error { SEVERITY_ERROR } else { SEVERITY_WARNING },
-                    "code": it.code.to_string(),
-                    "source": "stormglass",
-                    "message": it.message(),
-            });
-            let fix = it.help.filter(|(_, edits)| it.span.source == file && !edits.is_empty()).map(|(help, edits)| {
-                let edits = Value::from_iter(edits.into_iter().map(|(range, new)| json!({ "range": to_range(sources.text(file), range), "newText": new })));
-                json!({ "title": help, "kind": "quickfix", "diagnostics": [diagnostic], "edit": { "changes": { uri: edits } } })
-            });
-            (diagnostic, fix)
-        }).collect()
+        diagnostics
+            .into_iter()
+            .map(|it| {
+                let range = if it.span.source == file { it.span.range() } else { 0..0 };
+                let severity =
+                    if it.severity == Severity::Error { SEVERITY_ERROR } else { SEVERITY_WARNING };
+                let diagnostic = json!({
+                        "range": to_range(sources.text(file), range),
+                        "severity": severity,
+                        "code": it.code.to_string(),
+                        "source": "stormglass",
+                        "message": it.message(),
+                });
+                let fix = it
+                    .help
+                    .filter(|(_, edits)| it.span.source == file && !edits.is_empty())
+                    .map(|(help, edits)| {
+                        let edits = Value::from_iter(edits.into_iter().map(|(range, new)| {
+                            json!({
+                                "range": to_range(sources.text(file), range),
+                                "newText": new,
+                            })
+                        }));
+                        json!({
+                            "title": help,
+                            "kind": "quickfix",
+                            "diagnostics": [diagnostic],
+                            "edit": { "changes": { uri: edits } },
+                        })
+                    });
+                (diagnostic, fix)
+            })
+            .collect()
     }
 
     /// Returns the fixes of the diagnostics on the requested lines.
@@ -155,9 +174,10 @@ impl Server<'_> {
         let (text, cursor) = self.cursor(params)?;
         let (word, help) = self.language.hover(text, cursor)?;
         let value = format!("`{}` {}\n\n{}", help.name, help.detail, help.description);
-        Some(
-            json!({ "range": to_range(text, word), "contents": { "kind": "markdown", "value": value } }),
-        )
+        Some(json!({
+            "range": to_range(text, word),
+            "contents": { "kind": "markdown", "value": value },
+        }))
     }
 
     /// Returns the document of a request, and its position as a byte offset. Positions count UTF-16 code units.

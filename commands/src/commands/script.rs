@@ -123,9 +123,11 @@ struct Server {
 impl Server {
     fn serve(mut self, session: &mut Session) {
         let scenario = session.scenario();
-        send(
-            &json!({ "begin": scenario.seed, "nodes": scenario.nodes, "protocol": scenario.protocol_name }),
-        );
+        send(&json!({
+            "begin": scenario.seed,
+            "nodes": scenario.nodes,
+            "protocol": scenario.protocol_name,
+        }));
         // A rejected action may have advanced the run without being recorded, so the test fails even if it catches the error.
         let mut rejection = None;
         let failure = loop {
@@ -140,9 +142,13 @@ impl Server {
             let error = result.as_ref().err().map(ScriptError::to_string);
             rejection = rejection.or(error.clone().map(|it| (it, None)));
             let outputs = std::mem::take(&mut self.outputs);
-            send(
-                &json!({ "state": statuses(session), "now": session.now(), "outputs": outputs, "result": result.ok(), "error": error }),
-            );
+            send(&json!({
+                "state": statuses(session),
+                "now": session.now(),
+                "outputs": outputs,
+                "result": result.ok(),
+                "error": error,
+            }));
         };
         if let Some((message, location)) = failure {
             resume_unwind(Box::new(ForeignPanic { message, location }));
@@ -225,7 +231,12 @@ impl Server {
                         .iter()
                         .position(is_finished)
                         .and_then(|it| self.outstanding.remove(it).2);
-                    self.outputs.push(json!({ "time": moment.at, "node": node, "indication": indication, "request": request }));
+                    self.outputs.push(json!({
+                        "time": moment.at,
+                        "node": node,
+                        "indication": indication,
+                        "request": request,
+                    }));
                 }
                 EncodedObservation::Recovered(node) => {
                     self.received.remove(&node);

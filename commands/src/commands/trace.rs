@@ -156,7 +156,8 @@ fn unrecorded_line(unrecorded: u64) -> String {
     match unrecorded {
         0 => String::new(),
         count => format!(
-            "# {count} more events were not recorded. To record up to `--trace-limit` bytes, rerun with `--trace full` and omit `--check-determinism`.\n"
+            "# {count} more events were not recorded. To record up to `--trace-limit` bytes, rerun \
+             with `--trace full` and omit `--check-determinism`.\n"
         ),
     }
 }

@@ -37,7 +37,9 @@ pub fn describe_protocol(entry: &RegistryEntry, reference: &Reference) -> String
         layers => format!("  layers     {}\n", layers.join(" over ")),
     };
     format!(
-        "{signature}: {}{source}\n{layers}  faults     {}\n  operations {}\n  properties {}\n{metrics}{marks}{}",
+        "{signature}: {}{source}\n\
+         {layers}  faults     {}\n  operations {}\n  properties {}\n\
+         {metrics}{marks}{}",
         info.description,
         entry.info.fault_model.name(),
         operations.join(", "),

@@ -107,7 +107,8 @@ impl Progress {
                 Some(total) => {
                     let remaining_seconds = seconds * total.saturating_sub(completed) / completed;
                     format!(
-                        "{message}{completed}/{total} runs, {seconds} s, about {remaining_seconds} s left"
+                        "{message}{completed}/{total} runs, {seconds} s, about {remaining_seconds} \
+                         s left"
                     )
                 }
                 None => format!("{message}{completed} runs, {seconds} s"),

@@ -268,7 +268,10 @@ impl Reference {
             });
             text.push_str(&format!("{name}\n{}", format_entries(&common.collect::<Vec<_>>())));
         }
-        text.push_str("Other faults use these fields for the starts and ends that `stormglass list faults` shows.\n");
+        text.push_str(
+            "Other faults use these fields for the starts and ends that `stormglass list faults` \
+             shows.\n",
+        );
         text
     }
 

@@ -67,16 +67,19 @@ pub fn format_params(scenario: &Scenario) -> String {
 }
 
 /// The hint that follows a report of nondeterminism.
-pub const NONDETERMINISM_CAUSES: &str = "likely causes: `rand::rng()` or `thread_rng()` (use `fx.pick`), iterating over a `HashMap` or `HashSet` \
-    (use `BTreeMap`), the system clock (use `fx.now`), static state, or threads; in a hosted library, `Hosting::interposed` \
-    makes the first three deterministic (see docs/existing-code.md); an external program may read files, \
+pub const NONDETERMINISM_CAUSES: &str = "likely causes: `rand::rng()` or `thread_rng()` (use \
+    `fx.pick`), iterating over a `HashMap` or `HashSet` (use `BTreeMap`), the system clock (use \
+    `fx.now`), static state, or threads; in a hosted library, `Hosting::interposed` makes the \
+    first three deterministic (see docs/existing-code.md); an external program may read files, \
     sockets, thread IDs or CPU time (see docs/external-nodes.md)";
 
 /// Returns the hint that follows a report of nondeterminism, for the language of the nodes.
 pub fn nondeterminism_causes(scenario: &Scenario) -> &'static str {
     match scenario.protocol.nodes {
         NodeKind::Interpreted => {
-            "likely causes: a `summary` that changes the node (even by reading a `defaultdict`), `id()`, the order of a set of objects without `__hash__`, a global iterator, a file, or state in an installed package"
+            "likely causes: a `summary` that changes the node (even by reading a `defaultdict`), \
+             `id()`, the order of a set of objects without `__hash__`, a global iterator, a file, \
+             or state in an installed package"
         }
         _ => NONDETERMINISM_CAUSES,
     }
@@ -315,7 +318,8 @@ impl<'a> RunReport<'a> {
         if counters.too_large > 0 {
             writeln!(
                 text,
-                "  {} {} exceeded 64KiB with headers, the limit of UDP; a simulation of `Tcp` or `Assumed(..)` links has no limit",
+                "  {} {} exceeded 64KiB with headers, the limit of UDP; a simulation of `Tcp` or \
+                 `Assumed(..)` links has no limit",
                 out.style(Style::Warning, "note:"),
                 plural(counters.too_large, "message")
             )?;
@@ -323,7 +327,8 @@ impl<'a> RunReport<'a> {
         if counters.fragmented > 0 && counters.lost > 0 {
             writeln!(
                 text,
-                "  note: {} exceeded `network.mtu`; each fragment can be lost, which loses its message",
+                "  note: {} exceeded `network.mtu`; each fragment can be lost, which loses its \
+                 message",
                 plural(counters.fragmented, "message")
             )?;
         }
@@ -333,7 +338,9 @@ impl<'a> RunReport<'a> {
         {
             writeln!(
                 text,
-                "  {} {} was blocked on one request for {} from {}; ratios and latencies omit the requests that it would have made (coordinated omission), so use `every` or `rate` instead of `clients`",
+                "  {} {} was blocked on one request for {} from {}; ratios and latencies omit the \
+                 requests that it would have made (coordinated omission), so use `every` or `rate` \
+                 instead of `clients`",
                 out.style(Style::Warning, "warning:"),
                 scenario
                     .names
@@ -353,7 +360,8 @@ impl<'a> RunReport<'a> {
                     && run.metrics.virtual_time_ns >= scenario.stop.at.as_nanos() =>
             {
                 Some(format!(
-                    "the system was still active at {} (stop.at); add `when: Never` to `stop` if that is intended",
+                    "the system was still active at {} (stop.at); add `when: Never` to `stop` if \
+                     that is intended",
                     scenario.stop.at
                 ))
             }
@@ -536,7 +544,8 @@ impl<'a> RunReport<'a> {
         if !is_reproducible {
             writeln!(
                 text,
-                "not reproducible: the nodes ran in real time, and the saved trace is the only record"
+                "not reproducible: the nodes ran in real time, and the saved trace is the only \
+                 record"
             )?;
         }
         Ok(())

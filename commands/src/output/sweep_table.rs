@@ -119,7 +119,8 @@ pub fn format_table(description: &SweepDescription, rows: &[RunRow], out: Consol
         ),
         (
             positive(sweep::BLOCKED),
-            "had blocked closed-loop clients, whose missing requests their ratios and latencies omit (coordinated omission)",
+            "had blocked closed-loop clients, whose missing requests their ratios and latencies \
+             omit (coordinated omission)",
         ),
         (positive("no_channel"), "addressed non-neighbors, and those messages were not sent"),
     ] {

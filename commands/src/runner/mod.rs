@@ -176,10 +176,15 @@ pub fn run_all(
             if !args.json {
                 report.has_trace = is_trace_saved;
                 report.run_name = &display_name;
-out.print(report.render_explanations(out, many));
-                if run.panicked.is_none() { for metric in args.printed_metrics.iter() {
-                    out.print(format_args!("measured   {metric} = {}\n", format_metric(scenario, &run, metric)));
-                } }
+                out.print(report.render_explanations(out, many));
+                if run.panicked.is_none() {
+                    for metric in args.printed_metrics.iter() {
+                        out.print(format_args!(
+                            "measured   {metric} = {}\n",
+                            format_metric(scenario, &run, metric)
+                        ));
+                    }
+                }
             }
             match &saved {
                 Ok(SavedRun { path, .. }) if !args.json && many.is_none() => {
@@ -193,25 +198,19 @@ out.print(report.render_explanations(out, many));
                 }
                 Ok(_) => (),
                 Err(error) => {
-                    let error = Error::io(format!("the run directory could not be written: {error}"));
+                    let error =
+                        Error::io(format!("the run directory could not be written: {error}"));
                     worst_exit = worst_exit.worst(out.report(error));
                 }
             }
-            if let Ok(SavedRun {
-                trace_error: Some(error),
-                ..
-            }) = &saved
-            {
+            if let Ok(SavedRun { trace_error: Some(error), .. }) = &saved {
                 let error = Error::io(format!("the trace could not be written: {error}"));
                 worst_exit = worst_exit.worst(out.report(error));
             }
-            if let Ok(SavedRun {
-                trace_full_at: Some(event),
-                ..
-            }) = &saved
-            {
+            if let Ok(SavedRun { trace_full_at: Some(event), .. }) = &saved {
                 out.eprintln(format_args!(
-                    "warning: the trace ends at event {event} because it reached its limit of {} (`--trace-limit {}` raises it)",
+                    "warning: the trace ends at event {event} because it reached its limit of {} \
+                     (`--trace-limit {}` raises it)",
                     format_size(args.trace_limit),
                     format_size(args.trace_limit.saturating_mul(8))
                 ));
@@ -224,7 +223,8 @@ out.print(report.render_explanations(out, many));
             }) = &saved
             {
                 out.note(format_args!(
-                    "note: the trace ends at event {event} of {} (use `--set trace=Full` to record all events)",
+                    "note: the trace ends at event {event} of {} (use `--set trace=Full` to record \
+                     all events)",
                     run.metrics.events
                 ));
             }
@@ -424,9 +424,9 @@ pub fn print_fault_warnings(out: Console, scenario: &Scenario, run: &Run, strict
         let nodes = scenario.nodes;
         let protocol = &scenario.protocol_brief;
         out.note(format_args!(
-                    "warning: {}: {faulty} of {nodes} nodes are faulty, but {protocol} tolerates {} ({}), so its \
-                        guarantees do not apply",
-                    scenario.name, tolerance.max_faulty, tolerance.rule
-                ));
+            "warning: {}: {faulty} of {nodes} nodes are faulty, but {protocol} tolerates {} ({}), \
+             so its guarantees do not apply",
+            scenario.name, tolerance.max_faulty, tolerance.rule
+        ));
     }
 }

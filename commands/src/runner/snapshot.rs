@@ -95,7 +95,8 @@ fn print_first_difference(out: Console, scenario: &Scenario, snapshot: &Snapshot
         let advice = match snapshot.events() {
             0 => "the scenario records no trace; use `trace: Messages` to locate a difference",
             _ => {
-                "the recorded events are equal, so the difference is in the header, a timer, a write or a truncated payload"
+                "the recorded events are equal, so the difference is in the header, a timer, a \
+                 write or a truncated payload"
             }
         };
         return out.print(format_args!("{advice}\n"));

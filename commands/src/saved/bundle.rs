@@ -39,7 +39,8 @@ pub fn verify_bundle(
     };
     if has_recordings(&dir) {
         return out.eprintln(format_args!(
-            "warning: the stored report and trace are unverified; `{} udp replay {}` checks the recordings",
+            "warning: the stored report and trace are unverified; `{} udp replay {}` checks the \
+             recordings",
             program_name(),
             shell_quote(run_name)
         ));
@@ -125,10 +126,12 @@ pub fn report_fingerprint_match(out: Console, dir: &Path, actual: Option<&str>) 
             "note: this build reproduces the bundled run (fingerprint {actual})"
         )),
         Some(actual) => out.eprintln(format_args!(
-            "warning: re-execution has the fingerprint {actual} instead of {stored_fingerprint}{origin}; the stored report and trace are unverified"
+            "warning: re-execution has the fingerprint {actual} instead of \
+             {stored_fingerprint}{origin}; the stored report and trace are unverified"
         )),
         None => out.eprintln(format_args!(
-            "warning: this program cannot re-execute the run{origin}; the stored report and trace are unverified"
+            "warning: this program cannot re-execute the run{origin}; the stored report and trace \
+             are unverified"
         )),
     }
     actual == Some(stored_fingerprint)

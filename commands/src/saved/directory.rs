@@ -45,7 +45,8 @@ pub fn load_with_overrides(
     if !unloaded_files.is_empty() {
         return Err(consent_required(path.display()));
     }
-    let message = "cannot read this scenario (it may use a protocol that this build does not include, or code that has changed)";
+    let message = "cannot read this scenario (it may use a protocol that this build does not \
+        include, or code that has changed)";
     let scenario =
         scenario.ok_or_else(|| Error::usage(format!("{}: {message}", path.display())))?;
     Ok((sources, scenario))

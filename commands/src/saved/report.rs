@@ -28,7 +28,8 @@ pub fn check_reproduced(root: &Path, name: &str, run: &Run) -> Result<(), Error>
     match saved.is_ok_and(|it| it.fingerprint == Some(format_fingerprint(run.fingerprint))) {
         true => Ok(()),
         false => Err(Error::usage(format!(
-            "this plot repeats the run in the simulator, which does not reproduce `{name}`; it ran over UDP or with another build"
+            "this plot repeats the run in the simulator, which does not reproduce `{name}`; it ran \
+             over UDP or with another build"
         ))),
     }
 }

@@ -38,7 +38,8 @@ pub fn read_results(out: Console, root: &Path, names: &[String]) -> Result<Vec<R
         let results = Results::read(&dir)?;
         if results.info.builds != [build_id(out)] {
             out.note(format_args!(
-                "note: {name} has results of another build (repeat the `stormglass sweep` command to update them)"
+                "note: {name} has results of another build (repeat the `stormglass sweep` command \
+                 to update them)"
             ));
         }
         Ok(results)

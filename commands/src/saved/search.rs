@@ -85,7 +85,8 @@ impl KnownFailure {
     pub fn status(&self) -> String {
         let status = match self.verdict {
             _ if self.is_incompatible => {
-                "cannot be replayed: its faults, requests or assertion do not fit the edited scenario; delete it if it is obsolete"
+                "cannot be replayed: its faults, requests or assertion do not fit the edited \
+                 scenario; delete it if it is obsolete"
             }
             Exit::Success => "passes now",
             Exit::Usage => "is no longer valid",

@@ -118,7 +118,8 @@ fn mixed_builds_message(builds: &[(String, Vec<String>)]) -> String {
         }
     }
     text.push_str(
-        "rerun the shards with one build, pass only the shards of one build, or use --mixed-builds to accept them",
+        "rerun the shards with one build, pass only the shards of one build, or use --mixed-builds \
+         to accept them",
     );
     text
 }

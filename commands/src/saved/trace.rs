@@ -71,7 +71,8 @@ pub fn missing_event(trace: &Trace, event: u64) -> Error {
         "this run has no trace".to_owned()
     } else if trace.unrecorded_events > 0 && event > last {
         format!(
-            "event {event} was not recorded: the trace ends at event {last} (`trace: Full` records more)"
+            "event {event} was not recorded: the trace ends at event {last} (`trace: Full` records \
+             more)"
         )
     } else if event > last || event == 0 {
         format!("there is no event {event}: this run has events 1 to {last}")

@@ -226,7 +226,8 @@ impl Check {
             || args.seeds != SearchSeeds::default()
         {
             return Err(Error::usage(
-                "`exhaustive` cannot be combined with `seeds`, `only_run`, `faults` or `vary_settings`",
+                "`exhaustive` cannot be combined with `seeds`, `only_run`, `faults` or \
+                 `vary_settings`",
             ));
         }
         Ok(ExploreArgs {

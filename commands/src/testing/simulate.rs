@@ -196,7 +196,8 @@ fn describe_failure(recording: &Recording, run: &Run) -> Option<String> {
             if *fingerprint != run.fingerprint && run.stop_reason != StopReason::Memory =>
         {
             Some(format!(
-                "with seed {seed}, the recording does not repeat the run of the test, so the protocol is nondeterministic\n{}",
+                "with seed {seed}, the recording does not repeat the run of the test, so the \
+                 protocol is nondeterministic\n{}",
                 nondeterminism_causes(&recording.scenario)
             ))
         }

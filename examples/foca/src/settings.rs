@@ -9,9 +9,8 @@ use crate::Node;
 
 /// Changes to `Config::new_lan`.
 #[derive(Clone, Debug, Settings)]
-#[marks(
-    renewed_identity = "the node renewed its identity, which stops its timers until a peer addresses the new one"
-)]
+#[marks(renewed_identity = "the node renewed its identity, which stops its timers until a peer \
+    addresses the new one")]
 pub struct Foca {
     /// Interval between announcements to live members and to down members. Default: 30s and 65s.
     #[setting(positive)]

@@ -30,7 +30,8 @@ fn keeps_log(links_break: bool) -> bool {
         let is_stopped = server.is_reconfigured().is_some();
         let table = cluster.table(pid);
         println!(
-            "  server {pid}: accepted {accepted}, decided {decided}, stopped {is_stopped}, state {table:?}"
+            "  server {pid}: accepted {accepted}, decided {decided}, stopped {is_stopped}, state \
+             {table:?}"
         );
         is_intact &= !is_stopped || table.contains_key(&'a');
     }

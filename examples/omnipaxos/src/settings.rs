@@ -14,7 +14,8 @@ use crate::{Instance, Node, Store, paxos_id};
     session_reset = "a node reset a session because a message was missing",
     delta_snapshot = "a node received a delta snapshot",
     sync_after_stop_sign = "a node received a log suffix that starts after its stop sign",
-    promise_above_leader = "a node with a pending request has promised a higher ballot than that of the leader",
+    promise_above_leader = "a node with a pending request has promised a higher ballot than that \
+        of the leader",
     stop_sign_decided = "a node learned that its configuration has ended",
     handover_installed = "a node received a later configuration from a peer"
 )]

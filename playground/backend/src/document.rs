@@ -13,7 +13,8 @@ use crate::{Backend, Outcome};
 /// The largest cluster that the page can draw without becoming unresponsive.
 const NODES_MAX: u32 = 5_000;
 
-const NEEDS_PERMIT: &str = "the page cannot choose a program or its settings; change `protocol` in the file of `view --live`";
+const NEEDS_PERMIT: &str = "the page cannot choose a program or its settings; change `protocol` in \
+    the file of `view --live`";
 
 /// The contents of the editor.
 #[derive(Clone, Deserialize)]
@@ -104,7 +105,13 @@ impl Backend<'_> {
                 let [from, to] = to_utf16(sources.text(file), range.clone());
                 json!({ "from": from, "to": to, "insert": insert })
             });
-            json!({ "from": from, "to": to, "edits": Value::from_iter(edits), "severity": if it.severity == Severity::Error { "error" } else { "warning" }, "message": it.message() })
+            json!({
+                "from": from,
+                "to": to,
+                "edits": Value::from_iter(edits),
+                "severity": if it.severity == Severity::Error { "error" } else { "warning" },
+                "message": it.message(),
+            })
         };
         json!({
          "diagnostics": Value::from_iter(result.diagnostics.iter().map(describe)),
@@ -145,7 +152,14 @@ impl Backend<'_> {
         let (word, suggestions) = LanguageService::new(self.registry)
             .complete(text, offsets.nth(cursor).unwrap_or(text.len()));
         let [from, to] = to_utf16(text, word);
-        let options = suggestions.iter().map(|it| json!({ "label": it.name, "is_field": it.is_field, "detail": it.detail, "info": it.description }));
+        let options = suggestions.iter().map(|it| {
+            json!({
+                "label": it.name,
+                "is_field": it.is_field,
+                "detail": it.detail,
+                "info": it.description,
+            })
+        });
         json!({ "from": from, "to": to, "options": Value::from_iter(options) })
     }
 }

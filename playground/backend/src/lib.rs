@@ -159,9 +159,11 @@ impl<'a> Backend<'a> {
         let entries = featured.chain(others.filter(|(topic, _)| !FIXTURES.contains(topic)));
         entries
             .filter_map(|(topic, it)| {
-                Some(
-                    json!({ "name": it.scenario_name()?, "topic": topic, "summary": format::scenario_summary(it) }),
-                )
+                Some(json!({
+                    "name": it.scenario_name()?,
+                    "topic": topic,
+                    "summary": format::scenario_summary(it),
+                }))
             })
             .collect()
     }

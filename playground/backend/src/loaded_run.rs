@@ -32,7 +32,8 @@ impl LoadedRun {
             }
             _ if requested.is_empty() => Ok(Vec::new()),
             _ => {
-                let message = "cannot plot metrics: the run is too long, or this program does not reproduce it";
+                let message = "cannot plot metrics: the run is too long, or this program does not \
+                    reproduce it";
                 Err(message.to_owned())
             }
         }

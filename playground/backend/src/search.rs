@@ -35,7 +35,11 @@ impl Backend<'_> {
         };
         let mut report = SearchReport::new(&search);
         if !report.has_assertions {
-            return Err("no assertion applies under random faults; add an `always` or `eventually` assertion to `expect`".to_owned());
+            return Err(
+                "no assertion applies under random faults; add an `always` or `eventually` \
+                 assertion to `expect`"
+                    .to_owned(),
+            );
         }
         search.run(
             SearchSeeds::unsharded(1, RUNS),
@@ -61,18 +65,22 @@ impl Backend<'_> {
                 search::ShrinkOptions { runs_max: SHRINK_RUNS_MAX, ..search.shrink_options() },
                 &self.counter("Minimizing", None),
             );
-            return Ok(
-                json!({ "runs": report.runs, "property": minimized.failure.property, "text": minimized.text() }),
-            );
+            return Ok(json!({
+                "runs": report.runs,
+                "property": minimized.failure.property,
+                "text": minimized.text(),
+            }));
         }
         let unchecked = scenario
             .expect
             .iter()
             .filter(|it| it.is_enabled() && !search.checks(it))
             .map(|it| &it.text);
-        Ok(
-            json!({ "runs": report.runs, "inconclusive": report.inconclusive_runs, "unchecked": Vec::from_iter(unchecked) }),
-        )
+        Ok(json!({
+            "runs": report.runs,
+            "inconclusive": report.inconclusive_runs,
+            "unchecked": Vec::from_iter(unchecked),
+        }))
     }
 
     /// Returns a callback that reports one more run each time.

@@ -62,7 +62,10 @@ impl Backend<'_> {
 
     fn plan(&self, document: &Document, first: u32, with_faults: bool) -> Outcome<(Sources, Plan)> {
         let (_, scenario) = self.load_to_vary(document)?;
-        let size = document.source_of(&["nodes"]).ok_or("this scenario has no `nodes` field to vary; use the `sweep` command to vary another setting")?;
+        let size = document.source_of(&["nodes"]).ok_or(
+            "this scenario has no `nodes` field to vary; use the `sweep` command to vary another \
+             setting",
+        )?;
         // Other settings may depend on the parameter that determines the size.
         let words = Vec::from_iter(size.split(|it: char| !it.is_alphanumeric() && it != '_'));
         let used =

@@ -7,7 +7,8 @@ use run::{RunOptions, Verdict, evaluate};
 /// Returns the diagnostics for a 5-node scenario that sends a publish request to `node`.
 fn publish_diagnostics(protocol: &str, node: u32) -> Vec<String> {
     let text = format!(
-        "Scenario(name: \"roles\", nodes: 5, protocol: {protocol}, workload: [(at: \"1ms\", node: {node}, do: Publish)])"
+        "Scenario(name: \"roles\", nodes: 5, protocol: {protocol}, workload: [(at: \"1ms\", node: \
+         {node}, do: Publish)])"
     );
     let mut sources = Sources::new();
     let file = sources.add("roles.ron", text);
@@ -22,28 +23,26 @@ fn request_to_wrong_role_lists_node_roles() {
     assert_eq!(publish_diagnostics("Queue(consumers: 2)", 3), [""; 0]);
     assert_eq!(
         publish_diagnostics("Queue(consumers: 2)", 1),
-        [
-            "this workload entry never runs: node 0 is a broker, nodes 1 and 2 are consumers, nodes 3 and 4 are producers; only producers accept requests"
-        ]
+        ["this workload entry never runs: node 0 is a broker, nodes 1 and 2 are consumers, \
+             nodes 3 and 4 are producers; only producers accept requests"]
     );
     assert_eq!(
         publish_diagnostics("PartitionedLog(consumers: 4)", 3),
-        [
-            "this workload entry never runs: node 0 is a broker, nodes 1 to 4 are consumers; none of them accepts requests"
-        ]
+        ["this workload entry never runs: node 0 is a broker, nodes 1 to 4 are consumers; none \
+             of them accepts requests"]
     );
     assert_eq!(
         publish_diagnostics("Queue(consumers: 5)", 3),
-        [
-            "`consumers` requires 5 nodes, but the cluster has only 4 in addition to the broker: node 0 is the broker"
-        ]
+        ["`consumers` requires 5 nodes, but the cluster has only 4 in addition to the broker: \
+             node 0 is the broker"]
     );
 }
 
 /// Returns the diagnostics and help text for a 5-node scenario that sends `operation` to the last node.
 fn request_diagnostics(protocol: &str, operation: &str) -> Vec<String> {
     let text = format!(
-        "Scenario(name: \"names\", nodes: 5, protocol: {protocol}, workload: [(at: \"1ms\", node: 4, do: {operation})])"
+        "Scenario(name: \"names\", nodes: 5, protocol: {protocol}, workload: [(at: \"1ms\", node: \
+         4, do: {operation})])"
     );
     let mut sources = Sources::new();
     let file = sources.add("names.ron", text.as_str());
@@ -59,7 +58,8 @@ fn request_diagnostics(protocol: &str, operation: &str) -> Vec<String> {
 
 #[test]
 fn request_must_name_existing_destination() {
-    let queue = "Queue(queues: [(name: \"jobs\"), (name: \"replies\", requester: 4)], exchanges: [(name: \"orders\")])";
+    let queue = "Queue(queues: [(name: \"jobs\"), (name: \"replies\", requester: 4)], exchanges: \
+        [(name: \"orders\")])";
     let valid_request = r#"Publish(exchange: "orders", reply_to: "replies")"#;
     assert_eq!(request_diagnostics(queue, valid_request), [""; 0]);
     assert_eq!(
@@ -91,9 +91,8 @@ fn emitted_events_must_not_form_a_cycle() {
     assert_eq!(diagnostics("c"), [""; 0]);
     assert_eq!(
         diagnostics("a"),
-        [
-            "\"b\": the events of `a` form an endless cycle; declare a separate queue for each kind of event that a service handles"
-        ]
+        ["\"b\": the events of `a` form an endless cycle; declare a separate queue for each kind \
+            of event that a service handles"]
     );
 }
 

@@ -131,7 +131,8 @@ fn consistency_holds_with_fewer_than_a_third_byzantine() {
     }
     assert!(
         all_delivered >= 100 && none_delivered >= 100,
-        "expected at least 100 runs of each outcome: all nodes delivered in {all_delivered} runs, and none delivered in {none_delivered}"
+        "expected at least 100 runs of each outcome: all nodes delivered in {all_delivered} runs, \
+         and none delivered in {none_delivered}"
     );
 }
 

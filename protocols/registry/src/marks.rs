@@ -44,11 +44,13 @@ pub const LINKS: &[MarkInfo] = &[
     mark("tcp_zero_window", "a TCP sender stopped because the receive window was full"),
     mark(
         "tcp_congestion",
-        "a loss slowed a TCP sender; the model is Reno, and CUBIC or BBR would recover faster on a long, fast path",
+        "a loss slowed a TCP sender; the model is Reno, and CUBIC or BBR would recover faster on a \
+         long, fast path",
     ),
     mark(
         "tcp_window_limited",
-        "the fixed `window` may have limited a TCP transfer; Linux would grow its buffers to several MiB",
+        "the fixed `window` may have limited a TCP transfer; Linux would grow its buffers to \
+         several MiB",
     ),
     mark("tcp_reset", "a TCP connection was reset by its peer"),
     mark("tcp_refused", "a TCP connection was refused"),

@@ -164,15 +164,27 @@ fn deadline_spans_all_attempts_and_propagates() {
     let deadline = SimDuration::from_millis(70);
     let mut client = client(CallPolicy { deadline: Some(deadline), ..policy(9) });
     let sent = call(&mut client);
-    assert!(
-        matches!(&sent[1], Effect::Request(sent) if matches!(sent.msg, Message::Request { deadline: Deadline::Relative(time_left), .. } if time_left == deadline))
-    );
+    assert!(matches!(
+        &sent[1],
+        Effect::Request(sent)
+            if matches!(
+                sent.msg,
+                Message::Request { deadline: Deadline::Relative(time_left), .. }
+                    if time_left == deadline
+            )
+    ));
     client.advance(TIMEOUT).timer(Timer::Attempt(1)).effects();
     let retry = client.advance(SimDuration::from_millis(10)).timer(Timer::Attempt(1)).effects();
     let time_left = SimDuration::from_millis(10);
-    assert!(
-        matches!(&retry[0], Effect::Request(sent) if matches!(sent.msg, Message::Request { deadline: Deadline::Relative(actual), .. } if actual == time_left))
-    );
+    assert!(matches!(
+        &retry[0],
+        Effect::Request(sent)
+            if matches!(
+                sent.msg,
+                Message::Request { deadline: Deadline::Relative(actual), .. }
+                    if actual == time_left
+            )
+    ));
     assert_eq!(retry[1], arm_attempt_timer(1, time_left));
     let final_effects = client.advance(time_left).timer(Timer::Attempt(1)).effects();
     assert_eq!(final_effects[0], ended_effect(1, CallOutcome::Unknown, 2));

@@ -39,10 +39,13 @@ const DEFAULT_CLIENT: &str = "client";
     process_started = "a process restarted after it had stopped",
     redelivered = "a queue delivered a message again",
     visibility_timeout = "a message of a queue was not acknowledged within `visibility`",
-    http2_window_full = "a multiplexed connection filled its receiver's fixed `tcp.window`; some HTTP/2 libraries would grow that window",
+    http2_window_full = "a multiplexed connection filled its receiver's fixed `tcp.window`; some \
+        HTTP/2 libraries would grow that window",
     stream_ended = "a `Receive` step failed, because its request had no more messages",
-    stream_unread = "a handler succeeded without a `Receive` for each message of its request, so the rest was not sent",
-    body_in_datagram = "a large body used no bandwidth, because its call has no `Pool` and is a single datagram",
+    stream_unread = "a handler succeeded without a `Receive` for each message of its request, so \
+        the rest was not sent",
+    body_in_datagram = "a large body used no bandwidth, because its call has no `Pool` and is a \
+        single datagram",
     scaled_up = "new replicas started to serve requests",
     scaled_down = "an autoscaler removed replicas",
 )]
@@ -95,7 +98,8 @@ impl ProtocolSpec for ServicesSettings {
         layers: &["Instance", "Tcp or FairLoss"],
         shorthand: Some(Shorthand {
             field: "services",
-            help: "Services that call each other, instead of `protocol` and `nodes`. See `stormglass explain Services`.",
+            help: "Services that call each other, instead of `protocol` and `nodes`. See \
+                `stormglass explain Services`.",
         }),
         fault_model: FaultModel::CrashRecovery,
         not_guaranteed: &["at_most_once_effect", "read_your_writes", "monotonic_reads"],

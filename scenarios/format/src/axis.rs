@@ -19,7 +19,8 @@ use crate::syntax::tokens::trimmed_range;
 /// Maximum number of values per axis. A larger axis is probably a typo.
 const VALUES_MAX: usize = 10_000;
 
-const SYNTAX_NOTE: &str = "valid axes include `[4, 8, 16..=64]`, `0..=7`, `Lin(from, to, count)`, `Log(from, to, count)` and lists of strings";
+const SYNTAX_NOTE: &str = "valid axes include `[4, 8, 16..=64]`, `0..=7`, `Lin(from, to, count)`, \
+    `Log(from, to, count)` and lists of strings";
 
 /// Parses the values of the axis for the parameter `name`. Returns `None` after reporting an error.
 pub(super) fn parse_values(cx: &Context<'_>, raw: RawRon<'_>, name: &str) -> Option<Vec<Value>> {

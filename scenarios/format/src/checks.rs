@@ -127,7 +127,8 @@ pub(super) fn check_reachability(f: &mut Fields<'_>, scenario: &Scenario) {
     if graph.is_complete() {
         if scenario.has_detours() && graph.nodes() > ROUTED_COMPLETE_NODES_MAX {
             let title = format!(
-                "`ShortestPath` supports complete graphs of up to {ROUTED_COMPLETE_NODES_MAX} nodes"
+                "`ShortestPath` supports complete graphs of up to {ROUTED_COMPLETE_NODES_MAX} \
+                 nodes"
             );
             let diagnostic = Diagnostic::error(Code::S107, f.span_of("routing"), title);
             f.report(

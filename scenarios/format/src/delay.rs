@@ -51,12 +51,14 @@ options! {
     /// Pareto distribution, with a heavy tail in which extreme values dominate
     "Pareto(scale: \"5ms\", shape: 1.5, max: \"10s\")" => |f| Delay::Pareto {
         scale: f.field("scale", time(), "Minimum delay"),
-        shape_ppm: to_ppm(f.field("shape", number(0.000_001..=1000.0), "Tail index. Larger values give a lighter tail.")),
+        shape_ppm: to_ppm(f.field("shape", number(0.000_001..=1000.0), "Tail index. Larger values \
+            give a lighter tail.")),
         max: parse_max(f),
     },
     /// Uniform choice from a list of measured delays
     "Empirical([\"1ms\", \"1ms\", \"2ms\", \"40ms\"])" => |f| {
-        let doc = "Measured delays. Each entry is equally likely, so repeating a value increases its weight.";
+        let doc = "Measured delays. Each entry is equally likely, so repeating a value increases \
+            its weight.";
         Delay::Empirical(f.field("delays", list(time()).required(), doc).into())
     },
 }

@@ -50,8 +50,10 @@ fn build_scenario(path: &str, option: &str, mut field: String) -> String {
     let name = path.trim_start_matches("scenario.").replace('.', "-");
     let option = option.replace(['.', '"'], "-");
     format!(
-        "Scenario(\n    name: \"{name}-{}\",\n    nodes: 8,\n    protocol: EagerMulticast,\n    {field},\n\
-         {workload}    expect: [\"always no_creation\"],\n{stop})\n",
+        "Scenario(\n    name: \"{name}-{}\",\n    nodes: 8,\n    protocol: EagerMulticast,\n    \
+         {field},\n\
+         {workload}    expect: [\"always no_creation\"],\n\
+         {stop})\n",
         option.trim_matches('-')
     )
 }

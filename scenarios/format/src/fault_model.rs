@@ -32,11 +32,16 @@ options! {
 
 pub(super) fn parse_fault_model(f: &mut Fields<'_>) -> Option<StatedFaultModel> {
     let form = FAULT_MODELS.form_with(|f| {
-        let doc = "Maximum number of faulty nodes. Default: the number that the protocol claims to tolerate.";
+        let doc = "Maximum number of faulty nodes. Default: the number that the protocol claims to \
+            tolerate.";
         let range = 0..=if f.is_describing() { u32::MAX } else { f.cluster_size() };
-        StatedFaultModel { model: *FAULT_MODELS.value_of(f.name()), max_faulty: f.optional("faulty", integer(range), doc) }
+        StatedFaultModel {
+            model: *FAULT_MODELS.value_of(f.name()),
+            max_faulty: f.optional("faulty", integer(range), doc),
+        }
     });
-    let doc = "Node failures that the protocol must tolerate, and that `check --chaos` injects. Default: the protocol's own claim.";
+    let doc = "Node failures that the protocol must tolerate, and that `check --chaos` injects. \
+        Default: the protocol's own claim.";
     f.optional("fault_model", form, doc)
 }
 

@@ -178,7 +178,8 @@ declare_keywords! {
     // No node leaves after the end, but absent nodes still rejoin.
     /// Nodes leave and rejoin at random times
     Churn(
-        "Churn(node: 4..=7, session_length: Exponential(mean: \"30s\"), downtime: Exponential(mean: \"10s\"), until: \"5min\")",
+        "Churn(node: 4..=7, session_length: Exponential(mean: \"30s\"), downtime: \
+         Exponential(mean: \"10s\"), until: \"5min\")",
         timing(OptionalTime, Window)
     ) {
         /// Nodes that leave and rejoin. All of them are members initially.
@@ -542,7 +543,8 @@ impl FaultValue for DiskAfterCrash {
 pub struct LostReceivers(pub Option<NodeSet>);
 
 fn parse_lost_receivers(f: &mut Fields<'_>) -> LostReceivers {
-    let doc = "Receivers that get none of the node's undelivered messages, even over reliable links. Default: none.";
+    let doc = "Receivers that get none of the node's undelivered messages, even over reliable \
+        links. Default: none.";
     LostReceivers(f.optional("loses", nodes(), doc))
 }
 

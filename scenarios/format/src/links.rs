@@ -243,7 +243,8 @@ options! {
     }
     /// The raw network, which may lose, duplicate and reorder messages
     "FairLoss" => |f| {
-        let doc = "Combine messages to the same node into batches. By default, each message is sent immediately.";
+        let doc = "Combine messages to the same node into batches. By default, each message is \
+            sent immediately.";
         let batching = f.optional("batching", structure(|f| BatchConfig::read(f)), doc);
         batching.map_or(LinkLayerSpec::FairLoss, LinkLayerSpec::Batching)
     },
@@ -288,7 +289,8 @@ options! {
     /// Links that are deliberately weaker than the protocol requires, to show which properties fail
     "Weaker(FairLoss)" => |f| {
         f.omit_names();
-        LinkSpec::Weaker(f.field("layer", LAYERS.form(), "Link type that is weaker than the protocol requires"))
+        LinkSpec::Weaker(f.field("layer", LAYERS.form(), "Link type that is weaker than the \
+            protocol requires"))
     },
 }
 
@@ -358,7 +360,8 @@ fn parse_retransmit_settings(f: &mut Fields<'_>) -> RetransmitSettings {
     }
     let doc = "Maximum number of transmissions per message. Default: unlimited.";
     let attempts = f.optional("attempts", integer(1..=u32::MAX), doc);
-    let doc = "Limit messages in flight with a TCP-style congestion window. Otherwise, the limit is 1024.";
+    let doc = "Limit messages in flight with a TCP-style congestion window. Otherwise, the limit \
+        is 1024.";
     let congestion = f.optional("congestion", flag(), doc) == Some(true);
     RetransmitSettings { rto, attempts, congestion }
 }
@@ -396,11 +399,13 @@ fn report_weak_links(
         format!("use `Encrypted({required_name})`")
     } else if can_be_assumed {
         format!(
-            "use `{required_name}` to simulate such links, `Assumed({required_name})` to assume them, or `Weaker({weaker})` to allow weaker links"
+            "use `{required_name}` to simulate such links, `Assumed({required_name})` to assume \
+             them, or `Weaker({weaker})` to allow weaker links"
         )
     } else {
         format!(
-            "use `{required_name}` to simulate such links, or `Weaker({weaker})` to allow weaker links"
+            "use `{required_name}` to simulate such links, or `Weaker({weaker})` to allow weaker \
+             links"
         )
     };
     f.report(diagnostic.help(help, Vec::new()));
@@ -441,7 +446,8 @@ fn check_assumed_links(
         }
     }
     let alternatives = format!(
-        "write `links: {guarantee_name}` to simulate the link layer, or `links: Weaker(FairLoss)` to see which properties fail"
+        "write `links: {guarantee_name}` to simulate the link layer, or `links: Weaker(FairLoss)` \
+         to see which properties fail"
     );
     for (field, value, field_span) in conflicts {
         let title = format!("{links} is incompatible with `{field}: {value}`");

@@ -18,7 +18,8 @@ use crate::syntax::source_span::SourceSpan;
 pub(super) fn parse_names(f: &mut Fields<'_>) {
     let mut members = nodes();
     members.notation.options.clear();
-    let doc = "Names that can replace node IDs: `{\"leader\": 0, \"east\": 1..=3}`. The first member of `east` is `east.0`.";
+    let doc = "Names that can replace node IDs: `{\"leader\": 0, \"east\": 1..=3}`. The first \
+        member of `east` is `east.0`.";
     for (name, span, set) in f.optional("names", Map(members), doc).unwrap_or_default() {
         let error = |title: String, label| {
             f.report(Diagnostic::error(Code::S105, span, title).label(label))

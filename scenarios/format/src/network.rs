@@ -202,7 +202,8 @@ pub(super) fn parse_network(f: &mut Fields<'_>) -> NetworkSpec {
     let uplink = f.optional("uplink", rate(), doc);
     let doc = "Rate at which each node can receive, from all senders together. Default: unlimited.";
     let downlink = f.optional("downlink", rate(), doc);
-    let doc = "Maximum size of a packet, including 48B of headers. A larger message is fragmented, and `loss` applies to each fragment. Default: 1200B, as in `udp run`.";
+    let doc = "Maximum size of a packet, including 48B of headers. A larger message is fragmented, \
+        and `loss` applies to each fragment. Default: 1200B, as in `udp run`.";
     let mtu = f.optional("mtu", size(), doc);
     if mtu.is_some_and(|it| it < MTU_MIN) {
         let diagnostic = Diagnostic::error(Code::S105, f.span_of("mtu"), "`mtu` is out of range");
@@ -217,7 +218,8 @@ pub(super) fn parse_network(f: &mut Fields<'_>) -> NetworkSpec {
         names.regions = regions.names.clone();
         names.node_regions = regions.node_regions.clone();
     }
-    let doc = "Per-link overrides for the fields above, except `checksum`, `uplink`, `downlink` and `mtu`. The last matching entry takes precedence.";
+    let doc = "Per-link overrides for the fields above, except `checksum`, `uplink`, `downlink` \
+        and `mtu`. The last matching entry takes precedence.";
     let entries = list(structure(|f| parse_channel_override(f, may_be_limited)));
     let mut overrides = f.field("between", entries, doc);
     let texts = f.item_lines("between");
@@ -227,10 +229,11 @@ pub(super) fn parse_network(f: &mut Fields<'_>) -> NetworkSpec {
         entry.text = text;
     }
     f.move_to_end("regions");
-    let doc = "Delivery script. Only the listed messages arrive, and a message listed twice is duplicated. Overrides all \
-        network and link settings except `fifo`.";
+    let doc = "Delivery script. Only the listed messages arrive, and a message listed twice is \
+        duplicated. Overrides all network and link settings except `fifo`.";
     let delivery_script = f.optional("deliver", list(scripted_delivery()), doc);
-    let doc = "Individual messages to delay or lose: `\"0->2 Vote #1 by 200ms\"` or `\"0->2 Vote #1 lost\"`";
+    let doc = "Individual messages to delay or lose: `\"0->2 Vote #1 by 200ms\"` or `\"0->2 Vote \
+        #1 lost\"`";
     let delayed_messages = f.optional("late", list(delayed_message()), doc).unwrap_or_default();
     for message in delayed_messages.iter().map(|delayed_messages| &delayed_messages.message) {
         let nodes = f.cluster_size();
@@ -268,7 +271,8 @@ fn scripted_delivery() -> Leaf<ScriptedDelivery> {
         "message",
         placeholder,
         "is not a valid message delivery",
-        "for example, \"0->2 Vote #1 at 5ms\" delivers the first Vote from node 0 to node 2; the time is optional",
+        "for example, \"0->2 Vote #1 at 5ms\" delivers the first Vote from node 0 to node 2; the \
+         time is optional",
     )
 }
 
@@ -280,7 +284,8 @@ fn delayed_message() -> Leaf<DelayedMessage> {
         "message",
         placeholder,
         "is not a valid message delay",
-        "for example, \"0->2 Vote #1 by 200ms\" delays the first Vote from node 0 to node 2 by 200ms",
+        "for example, \"0->2 Vote #1 by 200ms\" delays the first Vote from node 0 to node 2 by \
+         200ms",
     )
 }
 
@@ -291,7 +296,8 @@ fn scripted_timer() -> Leaf<ScriptedTimer> {
         "timer",
         placeholder,
         "is not a valid timer expiration",
-        "for example, \"0 election at 150ms\" fires the timer of node 0 whose name starts with `election`",
+        "for example, \"0 election at 150ms\" fires the timer of node 0 whose name starts with \
+         `election`",
     )
 }
 
@@ -385,7 +391,8 @@ fn parse_channel(f: &mut Fields<'_>, is_default_channel: bool) -> ChannelChanges
     let limits_nodes = is_default_channel && (f.has("uplink") || f.has("downlink"));
     let has_queue =
         is_default_channel && (bandwidth.is_some() || limits_nodes || f.is_describing());
-    let doc = "Queue capacity of a limited channel, uplink or downlink. Messages that do not fit are dropped.";
+    let doc = "Queue capacity of a limited channel, uplink or downlink. Messages that do not fit \
+        are dropped.";
     let queue_bytes = channel_field(f, has_queue, "queue", size().or(DEFAULT_QUEUE_BYTES), doc);
     if is_default_channel {
         check_queue_is_used(f, limits_nodes);
@@ -469,8 +476,9 @@ options! {
     },
     /// Timers fire only at the scripted times
     "Scripted(timers: [\"0 election at 150ms\"])" => |f| Timing::Scripted {
-        timers: f.field("timers", list(scripted_timer()), "Complete list of timer expirations, each with a node, a timer name (or its first word) and a time. A \
-            timer never fires before its deadline. Periodic ticks are not listed and always fire."),
+        timers: f.field("timers", list(scripted_timer()), "Complete list of timer expirations, \
+            each with a node, a timer name (or its first word) and a time. A timer never fires \
+            before its deadline. Periodic ticks are not listed and always fire."),
     },
 }
 
@@ -508,7 +516,7 @@ pub(super) fn parse_interleaving(f: &mut Fields<'_>) -> Option<Interleaving> {
         }
         Interleaving { after, steps, fault: 0 }
     });
-    let doc = "Exact order of requests, deliveries, timer firings and faults, as written by `stormglass explore`. When it \
-        starts, all other faults end.";
+    let doc = "Exact order of requests, deliveries, timer firings and faults, as written by \
+        `stormglass explore`. When it starts, all other faults end.";
     f.optional("interleaving", form, doc)
 }

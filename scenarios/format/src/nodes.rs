@@ -459,7 +459,8 @@ impl Fields<'_> {
         let is_enough = count <= others;
         if !is_enough {
             let title = format!(
-                "`{name}` requires {count} nodes, but the cluster has only {others} in addition to {role}"
+                "`{name}` requires {count} nodes, but the cluster has only {others} in addition to \
+                 {role}"
             );
             let diagnostic = Diagnostic::error(Code::S120, self.span_of(name), title);
             self.report_with_cluster_size(diagnostic.label(format!("node 0 is {role}")));
@@ -502,7 +503,8 @@ fn read_constructor(f: &mut Fields<'_>) -> Option<NodeSet> {
         }
         "Marked" => {
             f.omit_names();
-            let doc = "Name of a mark. When the fault fires, it targets the node that most recently emitted this mark.";
+            let doc = "Name of a mark. When the fault fires, it targets the node that most \
+                recently emitted this mark.";
             Some(NodeSet::Marked(f.field("name", text(), doc)))
         }
         _ => {

@@ -137,7 +137,8 @@ pub(super) fn parse_scenario(
     let trace = f.field("trace", traces, "Level of detail of the trace");
     let sweep = parse_sweep(f, vocabulary.as_ref());
     let notation = FieldType::required("map of named overrides").or("{}");
-    let doc = "Named variants of this scenario, each with the fields that it overrides. `set: {\"path\": value}` works like `--set`.";
+    let doc = "Named variants of this scenario, each with the fields that it overrides. `set: \
+        {\"path\": value}` works like `--set`.";
     f.take("variants", notation, doc);
 
     let parsed = Scenario {
@@ -210,7 +211,8 @@ fn parse_name(f: &mut Fields<'_>, variant: Option<&str>) -> String {
         at.parent.cx.report(diagnostic.label(label).note(at.doc));
         None
     });
-    let doc = "Scenario name, also used as a directory name. May contain letters, digits, `-`, `_` and `.`.";
+    let doc = "Scenario name, also used as a directory name. May contain letters, digits, `-`, `_` \
+        and `.`.";
     f.field("name", name, doc)
 }
 
@@ -253,7 +255,8 @@ fn parse_node_count(f: &mut Fields<'_>) -> u32 {
             Some(ClusterSize { nodes: number, span, expression });
         Some(number)
     });
-    let doc = "Number of nodes. Node IDs start at 0. With `topology: File(..)`, defaults to the size of the graph.";
+    let doc = "Number of nodes. Node IDs start at 0. With `topology: File(..)`, defaults to the \
+        size of the graph.";
     f.field("nodes", nodes, doc)
 }
 
@@ -323,7 +326,8 @@ fn warn_unchecked_violations(
 fn parse_stop_conditions(f: &mut Fields<'_>) -> StopConditions {
     let at = time().or(SimDuration::from_secs(60));
     let when = STOP_CONDITIONS.choice().or(StopWhen::Quiescent);
-    let doc = "Condition for stopping early. A run is quiescent when no messages, timers or scheduled events are pending.";
+    let doc = "Condition for stopping early. A run is quiescent when no messages, timers or \
+        scheduled events are pending.";
     let events = integer(1..=u64::MAX).or(10_000_000);
     StopConditions {
         at: f.field("at", at, "Maximum simulated time"),

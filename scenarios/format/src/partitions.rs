@@ -25,7 +25,8 @@ impl FaultValue for Vec<NodeSet> {
 /// Parses the groups of a partition, and checks that the groups with fixed members are disjoint.
 pub(super) fn parse_groups(f: &mut Fields<'_>) -> Vec<NodeSet> {
     let errors_before = f.cx.diagnostic_count();
-    let doc = "Node sets that cannot communicate with each other. Nodes that are in no group are unaffected.";
+    let doc = "Node sets that cannot communicate with each other. Nodes that are in no group are \
+        unaffected.";
     let groups = f.field("groups", list(nodes().spanned()).required(), doc);
     if f.is_describing() || f.cx.diagnostic_count() != errors_before {
         return Vec::new();

@@ -16,14 +16,15 @@ use crate::syntax::scalars::{flag, positive_time, text};
 
 /// Parses the regions and the placement of nodes in them. Returns `None` after reporting an error.
 pub(super) fn parse_regions(f: &mut Fields<'_>) -> Option<Regions> {
-    let doc = "CSV file with the latencies between regions, relative to the scenario file. Without a header, regions are \
-        named after the row labels or numbered from 0.";
+    let doc = "CSV file with the latencies between regions, relative to the scenario file. Without \
+        a header, regions are named after the row labels or numbered from 0.";
     let table = f.field("matrix", file(), doc);
     let doc = "Treat the values as round-trip times";
     let round_trip = f.field("round_trip", flag().or(false), doc);
     let doc = "Unit of plain numbers in the matrix. A cell may specify a different unit.";
     let unit = f.field("unit", positive_time().or(SimDuration::from_millis(1)), doc);
-    let doc = "Region of each node in order, repeated as needed. By default, nodes are assigned round-robin to all regions.";
+    let doc = "Region of each node in order, repeated as needed. By default, nodes are assigned \
+        round-robin to all regions.";
     let placement = f.optional("of", list(text().spanned()), doc);
     let path = &table.name.source_path;
     if f.is_describing() || path.is_empty() {
@@ -128,7 +129,8 @@ fn parse_matrix(
     } else if first.len() == rows.len() && first.iter().all(|cell| is_latency(cell)) {
         (0..rows.len()).map(|index| index.to_string()).collect()
     } else {
-        let error = "expected a square table of latencies, or a header with commas, as in `,us-east,eu-west`";
+        let error = "expected a square table of latencies, or a header with commas, as in \
+            `,us-east,eu-west`";
         return Err((first_line, error.to_owned()));
     };
     let indexes: BTreeMap<&str, usize> = names.iter().map(String::as_str).zip(0..).collect();

@@ -220,7 +220,8 @@ impl Field<'_, '_> {
         let name = self.parameter.name;
         let title = format!("the protocol declares an invalid default for `{name}`: {default}");
         let diagnostic = Diagnostic::error(Code::S104, self.fields.opening_span, title);
-        let note = "fix `#[setting(default = ..)]` in the protocol's settings; write the value as in a scenario";
+        let note = "fix `#[setting(default = ..)]` in the protocol's settings; write the value as \
+            in a scenario";
         self.fields.report(diagnostic.note(note));
         self.form(leaf, Value::new)
     }

@@ -157,7 +157,8 @@ fn parse_sweep_fields(f: &mut Fields<'_>, vocabulary: Option<&AssertionVocabular
 
 /// Parses `vary`. `shorthand` is the top-level field that the protocol declares, if any.
 fn parse_axes(f: &mut Fields<'_>, shorthand: Option<Shorthand>) -> Vec<SweepAxis> {
-    let doc = "Parameters or field paths (such as `network.loss`) to vary, with their values: `[4, 8, 16..=64]`, `0..=7`, `Lin(..)` or `Log(..)`";
+    let doc = "Parameters or field paths (such as `network.loss`) to vary, with their values: `[4, \
+        8, 16..=64]`, `0..=7`, `Lin(..)` or `Log(..)`";
     let node = f.take("vary", FieldType::required("map of axes").or("{}"), doc);
     let example = "{ \"n\": [4, 8, 16..=64] }";
     let entries = f.entries("vary", &node, example, |diagnostic, _, _| diagnostic);
@@ -226,7 +227,8 @@ fn can_vary(cx: &Context<'_>, name: &str, span: SourceSpan) -> bool {
     }
     let known = join_names_or_none(params.names());
     let note = format!(
-        "parameters of this scenario: {known}; to vary a field, use its path, such as `network.loss`"
+        "parameters of this scenario: {known}; to vary a field, use its path, such as \
+         `network.loss`"
     );
     cx.report(diagnostic.note(note));
     false
@@ -370,7 +372,8 @@ fn parse_assertions(
 
 fn report_invalid_assertion(cx: &Context<'_>, span: SourceSpan, label: String) {
     let title = "invalid sweep assertion";
-    let note = "expected `exponent(METRIC, PARAMETER) in A..=B` or `mean(METRIC) <= EXPR`, optionally followed by `where EXPR`";
+    let note = "expected `exponent(METRIC, PARAMETER) in A..=B` or `mean(METRIC) <= EXPR`, \
+        optionally followed by `where EXPR`";
     cx.report(Diagnostic::error(Code::S141, span, title).label(label).note(note));
 }
 
@@ -394,7 +397,8 @@ fn parse_theory(
     axes: &[SweepAxis],
     vocabulary: Option<&AssertionVocabulary<'_>>,
 ) -> Vec<Prediction> {
-    let doc = "Predictions from the literature: formulas such as `{ \"messages\": \"n*(n-1)\" }`, or (x, y) pairs over the first axis";
+    let doc = "Predictions from the literature: formulas such as `{ \"messages\": \"n*(n-1)\" }`, \
+        or (x, y) pairs over the first axis";
     let node = f.take("theory", FieldType::required("map of formulas or tables").or("{}"), doc);
     let example = "{ \"messages\": \"n*(n-1)\" }";
     let entries = f.entries("theory", &node, example, |diagnostic, _, _| diagnostic);
@@ -439,7 +443,8 @@ fn parse_predicted_values(
 ) -> Option<PredictedValues> {
     let report = |raw: RawRon<'_>, label: String| {
         let title = "invalid prediction";
-        let note = "write a quoted expression, or (x, y) pairs over the first axis, such as `[(1, 0.18), (2, 0.037)]`";
+        let note = "write a quoted expression, or (x, y) pairs over the first axis, such as `[(1, \
+            0.18), (2, 0.037)]`";
         let diagnostic = Diagnostic::error(Code::S140, raw.span, title);
         cx.report(diagnostic.label(label).note(note));
         None

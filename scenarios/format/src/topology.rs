@@ -48,7 +48,8 @@ options! {
     },
     /// A random graph in which each pair of nodes is connected with the same probability
     "ErdosRenyi(p: 0.5)" => |f| TopologySpec::ErdosRenyi {
-        p: f.field("p", probability().or(one_tenth()), "Probability that a given pair of nodes is connected"),
+        p: f.field("p", probability().or(one_tenth()), "Probability that a given pair of nodes is \
+            connected"),
     },
     /// A ring lattice with some edges rewired at random (Watts-Strogatz)
     "SmallWorld(k: 4, p: 0.2)" => |f| {
@@ -60,15 +61,17 @@ options! {
     },
     /// A graph with a few high-degree hubs, built by preferential attachment (Barabasi-Albert)
     "ScaleFree(m: 2)" => |f| TopologySpec::ScaleFree {
-        m: f.field("m", integer(1..=u32::MAX).or(2), "Number of edges from each new node to existing nodes"),
+        m: f.field("m", integer(1..=u32::MAX).or(2), "Number of edges from each new node to \
+            existing nodes"),
     },
     /// A graph loaded from a file
     "File(\"graph.txt\", \"5us\")" => |f| {
         f.omit_names();
-        let doc = "Graph file (edge list, table, GraphML, GML or DOT), relative to the scenario file. May also be a \
-            parameter that holds the path.";
+        let doc = "Graph file (edge list, table, GraphML, GML or DOT), relative to the scenario \
+            file. May also be a parameter that holds the path.";
         let text = f.field("path", file(), doc).text;
-        let doc = "Latency per unit of edge weight, such as \"5us\" per kilometer of fiber. Not needed for weights that have a time unit.";
+        let doc = "Latency per unit of edge weight, such as \"5us\" per kilometer of fiber. Not \
+            needed for weights that have a time unit.";
         let per_weight = f.optional("per_weight", positive_time(), doc);
         TopologySpec::File { text, per_weight }
     },
@@ -123,8 +126,8 @@ pub(super) fn build_overlay(
         return (Overlay::complete(nodes), edge_delays);
     }
     let result = match shape {
-        TopologySpec::File { text, per_weight } => {
-            crate::overlay::read_file(text, Some(nodes)).map(|file| {
+        TopologySpec::File { text, per_weight } => crate::overlay::read_file(text, Some(nodes))
+            .map(|file| {
                 for note in &file.notes {
                     let diagnostic = Diagnostic::warning(Code::W203, span, note.clone());
                     f.report(diagnostic.label("ignored"));
@@ -133,12 +136,12 @@ pub(super) fn build_overlay(
                 if edge_delays.is_empty() && !file.weights.is_empty() {
                     let title = "the edge weights are ignored";
                     let diagnostic = Diagnostic::warning(Code::W203, span, title);
-                    let help = "if the weights are distances, specify the latency per unit: `File(\"graph.txt\", \"5us\")`";
+                    let help = "if the weights are distances, specify the latency per unit: \
+                        `File(\"graph.txt\", \"5us\")`";
                     f.report(diagnostic.label("the weights have no unit").help(help, Vec::new()));
                 }
                 file.overlay
-            })
-        }
+            }),
         shape => crate::overlay::build(shape, nodes, seed),
     };
     let overlay = result.unwrap_or_else(|error| {

@@ -159,7 +159,8 @@ pub(super) fn parse_trigger(
         }
         FaultStart::OptionalTime => "Start time, measured from the start of the run",
         _ => {
-            "Start time, measured from the start of the run. A random time is sampled for each node."
+            "Start time, measured from the start of the run. A random time is sampled for each \
+             node."
         }
     };
     if info.start == FaultStart::OptionalTime {
@@ -170,9 +171,11 @@ pub(super) fn parse_trigger(
         if simultaneous && !CLUSTER_WIDE_EVENTS.contains(&f.name()) {
             let name = f.name();
             let title = format!(
-                "`{name}` counts the events of one node, but this fault requires a cluster-wide trigger"
+                "`{name}` counts the events of one node, but this fault requires a cluster-wide \
+                 trigger"
             );
-            let diagnostic = Diagnostic::error(Code::S102, f.span(), title).label("per-node trigger");
+            let diagnostic =
+                Diagnostic::error(Code::S102, f.span(), title).label("per-node trigger");
             f.report(diagnostic.note("use `AfterRecv` or `Mark`, which can observe all nodes"));
         }
         parse_event(f, marks)
@@ -296,14 +299,16 @@ pub(super) fn parse_end(
         FaultEnd::Never => return (FaultDuration::Forever, None),
         FaultEnd::Instant => ("Time at which the fault stops repeating", ""),
         FaultEnd::Restart => (
-            "Restart time, measured from the start of the run. With `every`, the time at which the fault stops repeating.",
+            "Restart time, measured from the start of the run. With `every`, the time at which the \
+             fault stops repeating.",
             "Downtime before the node restarts",
         ),
         FaultEnd::Window => {
             ("End time, measured from the start of the run", "Duration of the fault")
         }
         FaultEnd::Required | FaultEnd::Optional | FaultEnd::Heal => (
-            "End time, measured from the start of the run. With `every`, the time at which the fault stops repeating.",
+            "End time, measured from the start of the run. With `every`, the time at which the \
+             fault stops repeating.",
             "Duration of the fault",
         ),
     };

@@ -143,18 +143,25 @@ pub(super) fn parse_workload(
     let mut operations = 0;
     let entry = structure(|f| {
         let schedule = parse_schedule(f);
-        let doc = "Make each payload unique: `hello 2` for a repetition or another node, and `hello #2` for another entry. With `false`, checkers can only count equal payloads. Default: true.";
+        let doc = "Make each payload unique: `hello 2` for a repetition or another node, and \
+            `hello #2` for another entry. With `false`, checkers can only count equal payloads. \
+            Default: true.";
         let is_unique = f.optional("numbered", flag(), doc).unwrap_or(true);
-        let doc = "Issue the request that a repeated entry would issue with this number, such as `hello 2`. Only for a single request.";
+        let doc = "Issue the request that a repeated entry would issue with this number, such as \
+            `hello 2`. Only for a single request.";
         let repetition = matches!(schedule, RequestSchedule::Once { .. })
             .then(|| f.optional("number", integer(1..=u64::MAX), doc))
             .flatten();
-        let doc = "Nodes that issue the request. A random set is sampled once for all repetitions. Defaults to `All` in a scenario without `protocol`.";
+        let doc = "Nodes that issue the request. A random set is sampled once for all repetitions. \
+            Defaults to `All` in a scenario without `protocol`.";
         let form = if has_shorthand { nodes().or(NodeSet::All) } else { nodes() };
         let node = f.field("node", form, doc);
-        let doc = "Number of the stream from which random times and nodes are sampled. By default, entries with the same operation, start and first node take the unused numbers in order, from 0.";
+        let doc = "Number of the stream from which random times and nodes are sampled. By default, \
+            entries with the same operation, start and first node take the unused numbers in \
+            order, from 0.";
         let stream = f.optional("stream", integer(0..=u64::MAX), doc);
-        let doc = "Pad the operation's payload to this size, at most 16MiB. By default, it has the size of its text.";
+        let doc = "Pad the operation's payload to this size, at most 16MiB. By default, it has the \
+            size of its text.";
         let size = f.optional("size", size(), doc);
         let mut operation_name = None;
         let mut payload = None;
@@ -280,12 +287,15 @@ fn describe_roles(protocol: &ConfiguredProtocol, nodes: u32) -> String {
 }
 
 fn parse_schedule(f: &mut Fields<'_>) -> RequestSchedule {
-    let doc = "Time of the request, measured from the start of the run. A repeated entry starts at this time, by default 0s.";
+    let doc = "Time of the request, measured from the start of the run. A repeated entry starts at \
+        this time, by default 0s.";
     let start = f.optional("at", start_time(), doc);
     let at = if let Some(TriggerSpec::At(at)) = start { at } else { SimDuration::ZERO };
-    let doc = "Fixed period or distribution of the intervals between requests. Requests after the first are numbered.";
+    let doc = "Fixed period or distribution of the intervals between requests. Requests after the \
+        first are numbered.";
     let every = f.optional("every", request_interval(), doc);
-    let doc = "Poisson arrivals at this total rate, divided among the nodes that accept requests. An alternative to `every`.";
+    let doc = "Poisson arrivals at this total rate, divided among the nodes that accept requests. \
+        An alternative to `every`.";
     let rate = f.optional("rate", request_rate(), doc);
     let mean = rate.and_then(|rate| duration_from_nanos(1e9 / rate));
     let every = every.or(mean.map(RequestInterval::Poisson)).or(parse_closed_loop(f));
@@ -316,7 +326,8 @@ fn parse_schedule(f: &mut Fields<'_>) -> RequestSchedule {
 }
 
 fn parse_closed_loop(f: &mut Fields<'_>) -> Option<RequestInterval> {
-    let doc = "Number of closed-loop clients, divided among the nodes. Each waits for its response before its next request. An alternative to `every`.";
+    let doc = "Number of closed-loop clients, divided among the nodes. Each waits for its response \
+        before its next request. An alternative to `every`.";
     let clients = f.optional("clients", integer(1..=1_000_000_u32), doc);
     let form =
         either(&INTERVALS.vocabulary, time(), Delay::Fixed, delay_distribution(), |_, name| {
@@ -349,7 +360,8 @@ fn parse_ramp(f: &mut Fields<'_>) -> Ramp {
 options! {
     /// The descriptions of delay distributions when they are used as request intervals.
     INTERVALS: () = {
-        example_template: "workload: [(every: .., until: \"1s\", node: All, do: Multicast(\"hello\"))]",
+        example_template: "workload: [(every: .., until: \"1s\", node: All, do: \
+            Multicast(\"hello\"))]",
         parent: Some(&DISTRIBUTIONS.vocabulary),
     }
     /// Constant interval, with the first request at `at`
@@ -469,11 +481,10 @@ fn validate_schedule(
         ),
         Some(name) if !f.has("until") && !f.has("for") && !f.has("count") => {
             let diagnostic = Diagnostic::error(Code::S103, span(name), "`until` is missing");
-            Some(
-                diagnostic.label("repeats without a limit").note(
-                    "set `until` to the end time, `for` to the duration, or `count` to the maximum number of requests per node",
-                ),
-            )
+            Some(diagnostic.label("repeats without a limit").note(
+                "set `until` to the end time, `for` to the duration, or `count` to the maximum \
+                 number of requests per node",
+            ))
         }
         Some(_) if every.is_some_and(is_always_zero) => {
             let diagnostic =

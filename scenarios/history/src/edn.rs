@@ -187,7 +187,10 @@ impl Reader<'_> {
                     if let [key, value] = pair {
                         let key = key.as_str().map_or_else(|| key.to_string(), str::to_owned);
                         if key.len() > key_length_max {
-                            return self.error("maps are nested too deeply as keys of other maps; use keywords or strings as keys");
+                            return self.error(
+                                "maps are nested too deeply as keys of other maps; use keywords or \
+                                 strings as keys",
+                            );
                         }
                         if fields.insert(key, value.clone()).is_some() {
                             return self.error("this map has a duplicate key");

@@ -226,7 +226,10 @@ fn unwritten_value(calls: &[Call], culprit: &Call) -> Option<String> {
         _ => return None,
     };
     let rules_out = |call: &Call| {
-        let precedes = matches!(call.completion, Some((time, _, CompletionType::Ok, _)) if time < culprit.invocation.0);
+        let precedes = matches!(
+            call.completion,
+            Some((time, _, CompletionType::Ok, _)) if time < culprit.invocation.0
+        );
         match &call.function {
             Function::Write(value)
             | Function::CompareAndSet(_, value)
@@ -370,7 +373,8 @@ mod tests {
 
     #[test]
     fn fractional_times_order_events() {
-        let events = "1 invoke read nil :time 0.3; 1 ok read nil :time 0.4; 0 invoke write 1 :time 0.1; 0 ok write 1 :time 0.2";
+        let events = "1 invoke read nil :time 0.3; 1 ok read nil :time 0.4; 0 invoke write 1 :time \
+            0.1; 0 ok write 1 :time 0.2";
         assert!(check(&history(events), Model::Register).unwrap().violation.is_some());
     }
 
@@ -392,7 +396,8 @@ mod tests {
         let violation = stale.violation.expect("the stale read should be a violation");
         assert_eq!(
             violation.description,
-            "lines 7 to 8  process 2  read → 1, but after the earlier responses the result must be 2"
+            "lines 7 to 8  process 2  read → 1, but after the earlier responses the result must be \
+             2"
         );
         assert_eq!(violation.context.len(), 3);
     }
@@ -407,7 +412,8 @@ mod tests {
             {"process":0,"type":"ok","f":"get","key":"b","value":"y"}"#;
         let report = check(json, Model::Register).unwrap();
         assert_eq!((report.keys, report.violation), (2, None));
-        let pairs = "[{:process 0 :type :invoke :f :read :value [5 nil]} {:process 0 :type :ok :f :read :value [5 3]}]";
+        let pairs = "[{:process 0 :type :invoke :f :read :value [5 nil]} {:process 0 :type :ok :f \
+            :read :value [5 3]}]";
         let report = check(pairs, Model::Register).unwrap();
         assert_eq!(report.violation.map(|violation| violation.key), Some("5".to_owned()));
     }
@@ -492,7 +498,8 @@ INFO  jepsen.util - 2\t:ok\t:read\tnil";
         assert_eq!(error_message("\n{:type :ok}"), "line 2: event is missing `process`");
         assert_eq!(
             error_message("{:process 0 :type :invoke :f :push :value 1}"),
-            "line 1: `push`, expected read, write, append or cas; `--model` selects another data type"
+            "line 1: `push`, expected read, write, append or cas; `--model` selects another data \
+             type"
         );
         assert_eq!(error_message("{:process 0"), "line 1: this bracket is never closed");
     }
@@ -515,7 +522,8 @@ INFO  jepsen.util - 2\t:ok\t:read\tnil";
         assert!(nested(4).is_ok());
         assert_eq!(
             nested(31).unwrap_err().to_string(),
-            "line 1: maps are nested too deeply as keys of other maps; use keywords or strings as keys"
+            "line 1: maps are nested too deeply as keys of other maps; use keywords or strings as \
+             keys"
         );
     }
 

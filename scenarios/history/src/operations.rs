@@ -128,7 +128,8 @@ pub(super) fn group_by_key(
             let calls = calls_by_key.entry(key.clone()).or_default();
             if let Some((previous, ..)) = pending.insert(process, (event, key, calls.len())) {
                 let message = format!(
-                    "process {process} already has a pending operation, from line {}; complete that with `info`, or use another process id",
+                    "process {process} already has a pending operation, from line {}; complete \
+                     that with `info`, or use another process id",
                     previous.line
                 );
                 return Err(error(line, message));
@@ -176,7 +177,8 @@ pub(super) fn group_by_key(
         if calls.iter().any(|call| matches!(call.function, Function::Append(_)))
             && let Some(line) = calls.iter().find_map(returns_list)
         {
-            let message = "this read returns a list, but `append` concatenates strings; list append is not supported";
+            let message = "this read returns a list, but `append` concatenates strings; list \
+                append is not supported";
             return Err(error(line, message.to_owned()));
         }
     }
@@ -194,7 +196,8 @@ fn sort_and_rank(events: &mut [Event<'_>]) -> Result<Vec<u64>, HistoryError> {
     };
     if let Some(untimed_event) = events.iter().find(|event| !event.fields["time"].is_number()) {
         let message = format!(
-            "expected a number as `time`, since line {} has a time; give all events a time, or none",
+            "expected a number as `time`, since line {} has a time; give all events a time, or \
+             none",
             timed_event.line
         );
         return Err(error(untimed_event.line, message));
@@ -253,7 +256,8 @@ fn infer_pairs(events: &[Event<'_>]) -> Result<PairMeaning, HistoryError> {
     } else if invocations().any(|event| event.pair().is_none()) {
         Ok(PairMeaning::Value)
     } else {
-        let message = "this pair could be a key and a value, or one value; choose with `--pairs key-value` or `--pairs value`";
+        let message = "this pair could be a key and a value, or one value; choose with `--pairs \
+            key-value` or `--pairs value`";
         Err(error(pair.line, message))
     }
 }
@@ -291,7 +295,8 @@ impl<'h> Spellings<'h> {
                 *self.0.entry(canonical_string(value)).or_insert((value, line));
             if first_value != value {
                 let message = format!(
-                    "{value} here and {first_value} on line {first} may or may not be the same value; write them in the same way"
+                    "{value} here and {first_value} on line {first} may or may not be the same \
+                     value; write them in the same way"
                 );
                 return Err(error(line, message));
             }

@@ -54,7 +54,8 @@ pub fn check_transactions(
                 return Err(error(
                     *line,
                     format!(
-                        "process {process} already has a pending operation; complete that with `info`"
+                        "process {process} already has a pending operation; complete that with \
+                         `info`"
                     ),
                 ));
             }
@@ -150,7 +151,8 @@ impl<'h> StepParser<'h> {
         let malformed = || {
             error(
                 line,
-                "expected a list of steps, each `[:r KEY RESULT]`, `[:w KEY VALUE]` or `[:append KEY VALUE]`",
+                "expected a list of steps, each `[:r KEY RESULT]`, `[:w KEY VALUE]` or `[:append \
+                 KEY VALUE]`",
             )
         };
         let parse = |step: &'h Value| {

@@ -16,7 +16,8 @@ pub fn real_time_limitations(scenario: &Scenario, separate_processes: bool) -> V
     if scenario.links.is_assumed() {
         let guarantee = scenario.links.guarantee().name();
         messages.push(format!(
-            "links: Assumed({guarantee}): messages that the real network loses are not retransmitted"
+            "links: Assumed({guarantee}): messages that the real network loses are not \
+             retransmitted"
         ));
     }
     if scenario.network.mtu.is_some() {
@@ -48,7 +49,8 @@ pub fn real_time_limitations(scenario: &Scenario, separate_processes: bool) -> V
         {
             let text = &assertion.text;
             messages.push(format!(
-                "`{text}`: invariants over the states of all nodes cannot be checked across processes"
+                "`{text}`: invariants over the states of all nodes cannot be checked across \
+                 processes"
             ));
         }
     }
@@ -77,7 +79,8 @@ pub fn real_time_limitations(scenario: &Scenario, separate_processes: bool) -> V
         if fault.kind.target_mark().is_some() {
             reported.extend(u32::try_from(index));
             messages.push(format!(
-                "faults[{}]: each process sees only its own marks, so the fault targets every node that has ever emitted the mark",
+                "faults[{}]: each process sees only its own marks, so the fault targets every node \
+                 that has ever emitted the mark",
                 fault.index
             ));
         }

@@ -20,11 +20,14 @@ use registry::metrics::{
 pub(crate) fn missing_value_reason(name: &str) -> &'static str {
     match name {
         MESSAGES_PER_REQUEST => {
-            "nothing to measure: there was no request, the run sent fewer messages than without its workload, or the background traffic is unknown because the run is in real time or a fault depends on the workload"
+            "nothing to measure: there was no request, the run sent fewer messages than without \
+             its workload, or the background traffic is unknown because the run is in real time or \
+             a fault depends on the workload"
         }
         "steps" => "not measured in a run of this size",
         "rounds" => {
-            "nothing to measure: no message was delivered, or steps are not counted in a run of this size"
+            "nothing to measure: no message was delivered, or steps are not counted in a run of \
+             this size"
         }
         _ => "nothing to measure in this run",
     }

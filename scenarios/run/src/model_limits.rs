@@ -25,4 +25,5 @@ pub fn model_limits(scenario: &Scenario, run: &Run) -> Vec<&'static str> {
         .collect()
 }
 
-const EQUAL_PAYLOADS: &str = "with `numbered: false`, checkers can only count equal payloads, so a duplicate can hide a loss";
+const EQUAL_PAYLOADS: &str = "with `numbered: false`, checkers can only count equal payloads, so a \
+    duplicate can hide a loss";

@@ -161,7 +161,8 @@ impl Shard {
                 // A count of 1 is not a conflict, because `srun` starts a single MPI rank inside each array task.
                 Some((first, other)) if shard != other && shard.count > 1 && other.count > 1 => {
                     return Err(format!(
-                        "{} specifies shard {other}, but {} specifies shard {shard} (set STORMGLASS_SHARD=i/n to override)",
+                        "{} specifies shard {other}, but {} specifies shard {shard} (set \
+                         STORMGLASS_SHARD=i/n to override)",
                         first.index_variable, scheduler.index_variable
                     ));
                 }
@@ -234,8 +235,8 @@ impl BatchScheduler {
             .and_then(|offset| Shard::new(offset / step + 1, count).ok())
             .ok_or_else(|| {
                 format!(
-                    "{} is {task}, which is not one of {count} tasks numbered from {first} in steps of {step} (use \
-                        `--shard i/n` to set the shard explicitly)",
+                    "{} is {task}, which is not one of {count} tasks numbered from {first} in \
+                     steps of {step} (use `--shard i/n` to set the shard explicitly)",
                     self.index_variable
                 )
             })?;

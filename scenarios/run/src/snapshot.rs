@@ -58,7 +58,9 @@ impl Snapshot {
         }
         let counters = &run.metrics.counters;
         let text = format!(
-            "{}  seed {}  {} events  {} messages ({} with self)  {} deliveries\nfingerprint {}\n{body}",
+            "{}  seed {}  {} events  {} messages ({} with self)  {} deliveries\n\
+             fingerprint {}\n\
+             {body}",
             scenario.name,
             scenario.seed,
             run.metrics.events,

@@ -160,7 +160,8 @@ impl Chaos {
                 if model != FaultModel::CrashRecovery && !settings.is_explicit =>
             {
                 Some(
-                    "the fault model is not crash-recovery (a scenario can state `fault_model: CrashRecovery`)",
+                    "the fault model is not crash-recovery (a scenario can state `fault_model: \
+                     CrashRecovery`)",
                 )
             }
             FaultFamily::Restarts
@@ -169,11 +170,13 @@ impl Chaos {
                     && scenario.stated_fault_model.is_none() =>
             {
                 Some(
-                    "TCP loses messages when a node restarts (`--chaos restarts` injects them anyway)",
+                    "TCP loses messages when a node restarts (`--chaos restarts` injects them \
+                     anyway)",
                 )
             }
             FaultFamily::Losses | FaultFamily::Partitions if !may_lose => Some(
-                "the links are weaker than the protocol requires (`--faulty 1` injects them anyway)",
+                "the links are weaker than the protocol requires (`--faulty 1` injects them \
+                 anyway)",
             ),
             FaultFamily::Byzantine if !is_authenticated => Some("the links are not authenticated"),
             FaultFamily::Byzantine
@@ -181,7 +184,8 @@ impl Chaos {
                     || model != FaultModel::Byzantine && !settings.is_explicit =>
             {
                 Some(
-                    "the fault model has no Byzantine nodes (a scenario can state `fault_model: Byzantine`)",
+                    "the fault model has no Byzantine nodes (a scenario can state `fault_model: \
+                     Byzantine`)",
                 )
             }
             _ => None,

@@ -182,7 +182,11 @@ fn coverage_gap(
     if own_run.panicked.is_some()
         || own_run.assertions.iter().any(|it| it.text == assertion.text && it.is_violation())
     {
-        return Some(ExploredStatus::Inconclusive("`stormglass run` fails, with a deadline or an execution that these bounds do not cover".to_owned()));
+        return Some(ExploredStatus::Inconclusive(
+            "`stormglass run` fails, with a deadline or an execution that these bounds do not \
+             cover"
+                .to_owned(),
+        ));
     }
     let needed = default_bounds(scenario);
     let can_lose_more = !scenario.links.is_assumed() && bounds.losses < u8::MAX;
@@ -248,7 +252,8 @@ fn check_support(
         return Err(unsupported(
             span,
             "it is a counterexample",
-            "explore the original scenario; for `--from`, pass the directory of its run instead of `latest`",
+            "explore the original scenario; for `--from`, pass the directory of its run instead of \
+             `latest`",
         ));
     }
     if scenario.links.is_assumed() && (bounds.losses > 0 || bounds.duplicates > 0) {
@@ -256,7 +261,8 @@ fn check_support(
         return Err(unsupported(
             span,
             &reason,
-            "use `--set links=FairLoss`, or `Weaker(FairLoss)` if the protocol needs stronger links",
+            "use `--set links=FairLoss`, or `Weaker(FairLoss)` if the protocol needs stronger \
+             links",
         ));
     }
     if from > 0 && bounds.duplicates > 0 && !may_duplicate(scenario) {

@@ -40,7 +40,10 @@ enum Edit {
 impl Reduction {
     /// Returns whether this reduction edits a part of the top-level field `name`.
     pub(super) fn is_within(&self, tree: &RonValue, name: &str) -> bool {
-        matches!((tree, self.path.first()), (RonValue::Struct(_, fields), Some(index)) if fields[*index].0 == name)
+        matches!(
+            (tree, self.path.first()),
+            (RonValue::Struct(_, fields), Some(index)) if fields[*index].0 == name
+        )
     }
 
     /// Returns a copy of `tree` with this reduction applied.
@@ -138,8 +141,11 @@ impl ReductionCollector<'_> {
     fn visit_child(&mut self, index: usize, value: &RonValue) {
         self.path.push(index);
         // Editing the start of a job changes which nodes it selects at random, so first try a fixed node.
-        if matches!(value, RonValue::Leaf(name) | RonValue::Struct(name, _) if name.starts_with("Random"))
-        {
+        if matches!(
+            value,
+            RonValue::Leaf(name) | RonValue::Struct(name, _)
+                if name.starts_with("Random")
+        ) {
             self.add_replacements((0..NODES_MAX).map(|node| RonValue::Leaf(node.to_string())));
         }
         self.visit(value);

@@ -124,7 +124,8 @@ mod tests {
             let crash = |node| format!("Crash(node: {node}, at: \"1ms\")");
             let faults = crashed.iter().map(crash).collect::<Vec<_>>().join(", ");
             let text = format!(
-                "(name: \"s\", nodes: {nodes}, protocol: ReliableLink, faults: [{faults}], network: (deliver: {deliver:?}))"
+                "(name: \"s\", nodes: {nodes}, protocol: ReliableLink, faults: [{faults}], \
+                 network: (deliver: {deliver:?}))"
             );
             parse(&text)
         };

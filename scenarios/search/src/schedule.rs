@@ -202,7 +202,12 @@ impl RunSchedule {
                 if sent[earlier].1 != step.node {
                     continue;
                 }
-                let is_similar = |(_, other): &&(usize, &ScheduleStep)| matches!(other.kind, StepKind::Message(copy) if sent[copy] == sent[earlier]);
+                let is_similar = |(_, other): &&(usize, &ScheduleStep)| {
+                    matches!(
+                        other.kind,
+                        StepKind::Message(copy) if sent[copy] == sent[earlier]
+                    )
+                };
                 all.push(Replacement {
                     step: *number,
                     kind: StepKind::Message(earlier),

@@ -219,7 +219,8 @@ impl Session {
             || parsed.repetition.is_some() && !parsed.kind.traits().is_partition
         {
             return Err(ScriptError::Unsupported(
-                "this fault must be known before the nodes boot; declare it in the scenario's `faults`",
+                "this fault must be known before the nodes boot; declare it in the scenario's \
+                 `faults`",
             ));
         }
         let index = self.scenario.faults.len();
@@ -385,7 +386,8 @@ fn parse(
     let text = tree.without_defaults().to_file_text();
     if text.len() > BYTES_MAX {
         return Err(ScriptError::Invalid(format!(
-            "the recording of this test has {} bytes, but a scenario may have only {BYTES_MAX}; issue fewer or smaller requests, or move some to the scenario's `workload`",
+            "the recording of this test has {} bytes, but a scenario may have only {BYTES_MAX}; \
+             issue fewer or smaller requests, or move some to the scenario's `workload`",
             text.len()
         )));
     }

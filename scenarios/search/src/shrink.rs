@@ -542,7 +542,11 @@ impl Shrinker<'_> {
         let trace = self.run(&scenario, true)?.trace?;
         let mut changed = false;
         let tree = scenario.with_edited_faults(|number, fault| {
-            let fires = |kind| matches!(kind, TraceEventKind::Crash(it) | TraceEventKind::Fault(it) | TraceEventKind::Absent(it) if it == number);
+            let fires = |kind| matches!(
+                kind,
+                TraceEventKind::Crash(it) | TraceEventKind::Fault(it) | TraceEventKind::Absent(it)
+                    if it == number
+            );
             let joins = |kind| kind == TraceEventKind::Join(number);
             // A `Join` fault first records that the node is absent, so prefer the join event.
             let first = |is_match: &dyn Fn(TraceEventKind) -> bool| {

@@ -70,16 +70,18 @@ pub fn evaluate_assertions(
     let cut_short = base_rows.filter(|row| row.is_cut_short()).count();
     for text in &description.expect {
         results.push(match SweepAssertion::parse(text) {
-            Ok(_) if cut_short > 0 => inconclusive(text, format!("a limit or a panic cut {cut_short} of the runs short, so their metrics are partial")),
+            Ok(_) if cut_short > 0 => inconclusive(
+                text,
+                format!(
+                    "a limit or a panic cut {cut_short} of the runs short, so their metrics are \
+                     partial"
+                ),
+            ),
             Ok(assertion) => {
                 let mut columns = description.columns.iter();
                 match columns.find(|column| column.holds(assertion.metric())) {
-                    Some(column) => Evaluator {
-                        description,
-                        assertion: &assertion,
-                        column,
-                    }
-                    .evaluate(&base_points),
+                    Some(column) => Evaluator { description, assertion: &assertion, column }
+                        .evaluate(&base_points),
                     None => inconclusive(text, "the sweep does not record this metric"),
                 }
             }
@@ -179,7 +181,8 @@ impl Evaluator<'_> {
         let runs = pluralize(self.doubtful_runs(point) as u64, "run");
         let reason = match point.numbers(UNFINISHED).is_empty() {
             true => {
-                "reached `stop.at` while still active; add `when: Never` to `stop` if that is intended"
+                "reached `stop.at` while still active; add `when: Never` to `stop` if that is \
+                 intended"
             }
             false => "had operations that did not finish",
         };

@@ -49,7 +49,12 @@ pub fn write_results(directory: &OutputPath, merged: &MergedSweep) -> io::Result
     file.commit()?;
     write_csv(&directory.join("points.csv"), points_csv(rows, &columns)?)?;
     let expect = assertions.iter().map(|result| {
-        json!({ "text": result.text, "verdict": result.verdict.as_str(), "detail": result.detail, "fits": result.fits })
+        json!({
+            "text": result.text,
+            "verdict": result.verdict.as_str(),
+            "detail": result.detail,
+            "fits": result.fits,
+        })
     });
     let expect: Vec<Value> = expect.collect();
     let mut document = serde_json::to_value(description).map_err(io::Error::other)?;

@@ -313,8 +313,8 @@ pub fn merge(
         match by_id.get(&id) {
             Some((known, first_name)) if *known != row => {
                 return Err(ShardError::Incompatible(format!(
-                    "{first_name} and {name} come from different builds and have different results for run {id}; merge \
-                        shard files from only one build"
+                    "{first_name} and {name} come from different builds and have different results \
+                     for run {id}; merge shard files from only one build"
                 )));
             }
             Some(_) => {}
@@ -460,7 +460,11 @@ mod tests {
         let conflict = merge_files(&[one, other], BuildSelection::Mixed)
             .expect_err("the builds disagree on run b, so the merge should fail");
         assert!(
-            matches!(&conflict, ShardError::Incompatible(text) if text.contains("different results for run b")),
+            matches!(
+                &conflict,
+                ShardError::Incompatible(text)
+                    if text.contains("different results for run b")
+            ),
             "{conflict:?}"
         );
     }

@@ -101,7 +101,13 @@ pub(super) fn documented_cost(
     let MessageComplexity::Exact(costs) = entry.info.messages else {
         return None;
     };
-    let has_documented_cost = |entry: &WorkloadEntry| matches!(entry.node, NodeSet::One(node) if scenario.protocol.instrumentation.coordinator != Some(NodeId(node)));
+    let has_documented_cost = |entry: &WorkloadEntry| {
+        matches!(
+            entry.node,
+            NodeSet::One(node)
+                if scenario.protocol.instrumentation.coordinator != Some(NodeId(node))
+        )
+    };
     if scenario.topology != TopologySpec::Complete
         || scenario.workload.is_empty()
         || !scenario.workload.iter().all(has_documented_cost)

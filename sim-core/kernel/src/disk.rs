@@ -46,7 +46,8 @@ use super::port::Payload;
 #[diagnostic::on_unimplemented(
     message = "`{Self}` does not implement `Disk`",
     label = "not a stable storage type",
-    note = "use `()` if the protocol persists nothing; otherwise add `impl Disk for {Self}` to define how writes are applied"
+    note = "use `()` if the protocol persists nothing; otherwise add `impl Disk for {Self}` to \
+        define how writes are applied"
 )]
 pub trait Disk:
     Clone + Default + Eq + Hash + Debug + Serialize + DeserializeOwned + 'static

@@ -62,7 +62,8 @@ impl<T: Clone + Ord + Hash + Debug + Display + Serialize + DeserializeOwned + 's
 #[diagnostic::on_unimplemented(
     message = "`{Self}` does not implement `Port`",
     label = "not a port",
-    note = "a port defines request and indication types: `impl Port for {Self} {{ type Request = ..; type Indication = ..; }}`"
+    note = "a port defines request and indication types: `impl Port for {Self} {{ type Request = \
+        ..; type Indication = ..; }}`"
 )]
 pub trait Port: Clone + Eq + Hash + Debug + 'static {
     /// An input from the layer above, such as `<beb, Broadcast | m>`.

@@ -14,8 +14,8 @@ use crate::text::Text;
 #[diagnostic::on_unimplemented(
     message = "the port `{Self}` cannot be used in scenarios",
     label = "this port does not implement `PortSpec`",
-    note = "use a port of a protocol family, such as `MulticastPort<Text, Reliable>`, or declare the operations, \
-        properties and metrics of a custom port with `impl PortSpec for {Self}`"
+    note = "use a port of a protocol family, such as `MulticastPort<Text, Reliable>`, or declare \
+        the operations, properties and metrics of a custom port with `impl PortSpec for {Self}`"
 )]
 pub trait PortSpec: Port<Request: Send + Sync> {
     /// The workload operations: an enum with `#[derive(Settings)]`, whose docstrings are the help text. Use `Never` if

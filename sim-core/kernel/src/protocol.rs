@@ -190,7 +190,8 @@ pub trait Protocol: Clone + Eq + Hash + Debug + 'static {
 #[diagnostic::on_unimplemented(
     message = "`{Self}` cannot be used as a timer ID",
     label = "not a timer ID",
-    note = "add `#[payload(Copy)]` to the type definition, or use `Never` if the protocol has no timers"
+    note = "add `#[payload(Copy)]` to the type definition, or use `Never` if the protocol has no \
+        timers"
 )]
 pub trait TimerId:
     Copy + Ord + Hash + Debug + Display + Serialize + DeserializeOwned + 'static

@@ -231,7 +231,8 @@ pub fn child(explorer: Explorer, model: usize) -> Sample {
 /// Measures each explorer on each model in a new process, and prints a table.
 pub fn compare() -> Result<(), Box<dyn Error>> {
     println!(
-        "| Model | Explorer | States | States per CPU second | Time relative to Stormglass | Bytes per state |"
+        "| Model | Explorer | States | States per CPU second | Time relative to Stormglass | Bytes \
+         per state |"
     );
     println!("| --- | --- | --: | --: | --: | --: |");
     for (index, Model { nodes, proposers }) in MODELS.into_iter().enumerate() {
@@ -252,7 +253,8 @@ pub fn compare() -> Result<(), Box<dyn Error>> {
             let bytes = (sample.bytes_peak - sample.bytes_start) / states;
             let ratio = seconds / our_seconds;
             println!(
-                "| Paxos, {nodes} nodes, {proposers} proposers | {name} | {states} | {speed:.0} | {ratio:.1} | {bytes} |"
+                "| Paxos, {nodes} nodes, {proposers} proposers | {name} | {states} | {speed:.0} | \
+                 {ratio:.1} | {bytes} |"
             );
         }
     }

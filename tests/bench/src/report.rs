@@ -115,7 +115,11 @@ impl Results {
             last = cell.workload;
             let _ = write!(
                 text,
-                "\n{}: {}\n\n| {:<11} | deliveries | CPU ns/delivery | min | x bare | peak MiB | B/node | B/in flight |  setup s |\n|-------------|-----------:|----------------:|----:|-------:|---------:|-------:|------------:|---------:|\n",
+                "\n\
+                 {}: {}\n\n\
+                 | {:<11} | deliveries | CPU ns/delivery | min | x bare | peak MiB | B/node | B/in \
+                 flight |  setup s |\n\
+                 |-------------|-----------:|----------------:|----:|-------:|---------:|-------:|------------:|---------:|\n",
                 cell.workload, cell.description, "subject"
             );
             let bare = self.bare(cell.workload);
@@ -183,7 +187,11 @@ impl Results {
         let y = Axis::linear("workload");
         let mut chart = Chart::from_heat_map("CPU time per delivered message", x, y, heat_map);
         chart.subtitle = "Median of interleaved runs, in nanoseconds. Lower is better.".into();
-        chart.notes = vec!["A dash marks a workload that is too large for a simulator, or is not implemented for it.".into()];
+        chart.notes = vec![
+            "A dash marks a workload that is too large for a simulator, or is not implemented for \
+             it."
+            .into(),
+        ];
         chart.size = (1120, 520);
         chart.svg(Theme::Light)
     }

@@ -200,7 +200,8 @@ impl Case<'_> {
         }
         let RunEnd { at, idle_since, .. } = self.end;
         let mut report = format!(
-            "{}, seed {}, within {within:?}, ends at {at}, idle since {idle_since:?}\n  online: {:?}\n",
+            "{}, seed {}, within {within:?}, ends at {at}, idle since {idle_since:?}\n  online: \
+             {:?}\n",
             self.scenario.name,
             self.scenario.seed,
             self.check_online(&diff.observations(Side::Mutant), info, within),

@@ -58,7 +58,8 @@ pub fn check(run: &Run) -> Result<(), String> {
         + counters.from_crashed;
     if completed > created {
         return Err(format!(
-            "{completed} copies were received or dropped, but only {created} were created: {counters:?}"
+            "{completed} copies were received or dropped, but only {created} were created: \
+             {counters:?}"
         ));
     }
     let Some(trace) = run.trace.as_ref().filter(|trace| trace.unrecorded_events == 0) else {
@@ -89,7 +90,8 @@ pub fn check(run: &Run) -> Result<(), String> {
     for (msg, copy) in &copies {
         if copy.copies_in_flight < 0 {
             return Err(format!(
-                "m{msg} was received or dropped more often than it was sent or duplicated: {copy:?}"
+                "m{msg} was received or dropped more often than it was sent or duplicated: \
+                 {copy:?}"
             ));
         }
         let is_held = copy.held && copy.copies_in_flight == 1;
@@ -102,7 +104,8 @@ pub fn check(run: &Run) -> Result<(), String> {
     }
     if created != completed + in_flight {
         return Err(format!(
-            "{created} copies were created, but {completed} were received or dropped and {in_flight} are in flight"
+            "{created} copies were created, but {completed} were received or dropped and \
+             {in_flight} are in flight"
         ));
     }
     Ok(())

@@ -35,12 +35,14 @@ pub fn check(run: &Run) -> Result<bool, String> {
                 let old = old.id;
                 let new = new.id;
                 return Err(format!(
-                    "events {old} and {new} should be ordered {expected:?}, but timestamps {earlier} and {vector} give {actual:?}"
+                    "events {old} and {new} should be ordered {expected:?}, but timestamps \
+                     {earlier} and {vector} give {actual:?}"
                 ));
             }
             if expected.is_some() && lamport_timestamps[predecessor] >= lamport_timestamps[index] {
                 return Err(format!(
-                    "the Lamport timestamp of event {} does not exceed those of its causal predecessors",
+                    "the Lamport timestamp of event {} does not exceed those of its causal \
+                     predecessors",
                     new.id
                 ));
             }

@@ -84,7 +84,8 @@ impl RecordingFile {
         let version = contents.header.model_version;
         if version != MODEL_VERSION {
             let text = format!(
-                "{}: recorded by another version of Stormglass (model version {version}; this is {MODEL_VERSION})",
+                "{}: recorded by another version of Stormglass (model version {version}; this is \
+                 {MODEL_VERSION})",
                 path.display()
             );
             return Err(io::Error::new(io::ErrorKind::InvalidData, text));
@@ -113,8 +114,13 @@ impl RecordingFile {
         let read_result = read(sources, source, &Overrides::default(), registry.entries());
         read_result.scenario.ok_or_else(|| {
             let problem = match read_result.unloaded_files.is_empty() {
-                true => "cannot load the recorded scenario (was it recorded by a different program?)",
-                false => "the recorded scenario would start a program; if you trust it, pass `--allow-programs`",
+                true => {
+                    "cannot load the recorded scenario (was it recorded by a different program?)"
+                }
+                false => {
+                    "the recorded scenario would start a program; if you trust it, pass \
+                     `--allow-programs`"
+                }
             };
             let text = format!("{}: {problem}", self.path.display());
             io::Error::new(io::ErrorKind::InvalidData, text)
@@ -146,7 +152,10 @@ impl RecordingFile {
                         _ => "; a restart is outside the protocol's fault model",
                     };
                     let at = time(instance.start_time);
-                    events.push(format!("{nodes} restarted at {at}, and skipped the requests that were due while it was down{model}"));
+                    events.push(format!(
+                        "{nodes} restarted at {at}, and skipped the requests that were due while \
+                         it was down{model}"
+                    ));
                 }
                 Entry::Interrupted(at) => {
                     events.push(format!("{nodes} was stopped at {}", time(*at)))
@@ -212,7 +221,8 @@ pub fn consistency_error(scenario: &Scenario, recordings: &[RecordingFile]) -> O
         && let Some((_, other)) = runs.find(|(other, _)| *other != run)
     {
         return Some(format!(
-            "{path} and {other} belong to different runs; instead of the directory, pass the recordings of one run"
+            "{path} and {other} belong to different runs; instead of the directory, pass the \
+             recordings of one run"
         ));
     }
     let mut incarnations: BTreeMap<(&BTreeSet<NodeId>, u64), &Path> = BTreeMap::new();
@@ -226,7 +236,8 @@ pub fn consistency_error(scenario: &Scenario, recordings: &[RecordingFile]) -> O
             incarnations.insert((&instance.local_nodes, instance.number_offset), &recording.path)
         {
             return Some(format!(
-                "{} and {} record the same incarnation of the same node: only one run can be checked at a time",
+                "{} and {} record the same incarnation of the same node: only one run can be \
+                 checked at a time",
                 other.display(),
                 recording.path.display()
             ));
@@ -235,7 +246,8 @@ pub fn consistency_error(scenario: &Scenario, recordings: &[RecordingFile]) -> O
     }
     let first = missing.first()?;
     Some(format!(
-        "the recording of {first} is missing ({} of {} nodes have none): checking a run requires the recordings of all nodes",
+        "the recording of {first} is missing ({} of {} nodes have none): checking a run requires \
+         the recordings of all nodes",
         missing.len(),
         scenario.nodes
     ))

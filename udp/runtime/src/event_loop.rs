@@ -134,7 +134,8 @@ impl<'a> EventLoop<'a> {
         self.journal.record(|| Entry::Started(boot_states.to_vec()))?;
         match self.call_engine(|engine| engine.start(boot_states)) {
             Some(Err(_)) => Err(LoopError::Decode(
-                "cannot decode the stored state: it was written by a different version of the protocol",
+                "cannot decode the stored state: it was written by a different version of the \
+                 protocol",
             )),
             Some(Ok(())) | None => Ok(()),
         }

@@ -101,8 +101,8 @@ fn crowded_chart() -> Chart {
                 .repeat(index / 4 + 1);
         Series::new(&name, Shape::Line, points.collect())
     });
-    let title = "A title that is too long to fit on one line of the image, because it describes every measured metric and the \
-        method of measurement";
+    let title = "A title that is too long to fit on one line of the image, because it describes \
+        every measured metric and the method of measurement";
     Chart {
         subtitle: "a long subtitle that must be wrapped: ".repeat(6),
         notes: vec!["A long note to wrap. ".repeat(8); 3],

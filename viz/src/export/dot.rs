@@ -13,7 +13,8 @@ pub const MAX_EVENTS: usize = 2_000;
 #[must_use]
 pub fn render(trace: &Trace, events: &[&TraceEvent]) -> String {
     let mut output = String::from(
-        "digraph run {\n    // made by Stormglass\n    node [shape=box, style=rounded, fontname=\"sans-serif\", fontsize=10]\n",
+        "digraph run {\n    // made by Stormglass\n    node [shape=box, style=rounded, \
+         fontname=\"sans-serif\", fontsize=10]\n",
     );
     let mut nodes: BTreeMap<NodeId, Vec<&TraceEvent>> = BTreeMap::new();
     for event in events {

@@ -133,8 +133,9 @@ mod tests {
         let shown: Vec<&TraceEvent> = trace.events.iter().collect();
         let b = "#60;b#62;#59;";
         let output = format!(
-            "sequenceDiagram\n    %% made by Stormglass\n    participant n0 as n0 client\n    participant n1 as n1 server\n    n0-)n1: {b}\n    n0-xn1: {b} (lost)\n    n0->>n1: {b}\n    \
-             Note over n0,n1: fault faults[0]: partition\n"
+            "sequenceDiagram\n    %% made by Stormglass\n    participant n0 as n0 client\n    \
+             participant n1 as n1 server\n    n0-)n1: {b}\n    n0-xn1: {b} (lost)\n    n0->>n1: \
+             {b}\n    Note over n0,n1: fault faults[0]: partition\n"
         );
         assert_eq!(render(&trace, &shown), output);
     }

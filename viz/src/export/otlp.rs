@@ -44,7 +44,8 @@ pub fn render(trace: &Trace, events: &[&TraceEvent], run_id: u64) -> String {
     // The envelope is text, so that each span has its own line and only one span is in memory as a `Value`.
     let services = services.into_iter().map(|(node, spans)| {
         format!(
-            "{{\"resource\":{{\"attributes\":[{}]}},\"scopeSpans\":[{{\"scope\":{{\"name\":\"stormglass\"}},\"spans\":[\n{}\n]}}]}}",
+            "{{\"resource\":{{\"attributes\":[{}]}},\
+                \"scopeSpans\":[{{\"scope\":{{\"name\":\"stormglass\"}},\"spans\":[\n{}\n]}}]}}",
             attribute("service.name", &trace.node_name(node)),
             spans.join(",\n")
         )
@@ -136,7 +137,11 @@ fn span_to_json(trace: &Trace, span: &OtlpSpan<'_>, run_id: u64) -> Value {
         attributes.push(attribute("to", &to.to_string()));
     }
     let events = span.events.iter().map(|(at, kind, text)| {
-        json!({ "timeUnixNano": at.to_string(), "name": kind, "attributes": [attribute("text", text)] })
+        json!({
+            "timeUnixNano": at.to_string(),
+            "name": kind,
+            "attributes": [attribute("text", text)],
+        })
     });
     let mut object = json!({
         "traceId": format!("{run_id:016x}{:016x}", span.root),

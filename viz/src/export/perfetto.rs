@@ -28,8 +28,16 @@ pub fn render(trace: &Trace, events: &[&TraceEvent]) -> String {
     let mut lines: Vec<String> = nodes
         .into_iter()
         .map(|node| {
-            let name = if node == NodeId::ALL { "cluster".to_owned() } else { trace.node_name(node) };
-            json!({ "ph": "M", "name": "thread_name", "pid": 1, "tid": track(node), "args": { "name": name } }).to_string()
+            let name =
+                if node == NodeId::ALL { "cluster".to_owned() } else { trace.node_name(node) };
+            json!({
+                "ph": "M",
+                "name": "thread_name",
+                "pid": 1,
+                "tid": track(node),
+                "args": { "name": name },
+            })
+            .to_string()
         })
         .collect();
     // The time of each node's latest event, and the number of earlier events at that same time.
@@ -58,7 +66,15 @@ pub fn render(trace: &Trace, events: &[&TraceEvent]) -> String {
             TraceEventKind::Recv { msg, .. } => ("f", msg),
             _ => continue,
         };
-        let mut flow = json!({ "ph": phase, "pid": 1, "tid": tid, "ts": ts, "cat": "message", "name": "message", "id": msg });
+        let mut flow = json!({
+            "ph": phase,
+            "pid": 1,
+            "tid": tid,
+            "ts": ts,
+            "cat": "message",
+            "name": "message",
+            "id": msg,
+        });
         if phase == "f" {
             // Bind the end of the arrow to the enclosing slice instead of the next one.
             flow["bp"] = "e".into();

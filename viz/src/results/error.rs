@@ -38,7 +38,8 @@ pub enum ResultsError {
     },
     /// No run has a value for a metric.
     #[error(
-        "no run of {scenario} has a value for `{metric}`; repeat the sweep with `--measure '{metric}'`"
+        "no run of {scenario} has a value for `{metric}`; repeat the sweep with `--measure \
+         '{metric}'`"
     )]
     NotMeasured {
         /// The name of the scenario.
@@ -48,7 +49,8 @@ pub enum ResultsError {
     },
     /// The parameter on an axis has a value that is not a number.
     #[error(
-        "`{parameter}` is `{value}`, but an axis requires numbers; select another parameter with `-x`"
+        "`{parameter}` is `{value}`, but an axis requires numbers; select another parameter with \
+         `-x`"
     )]
     NotANumber {
         /// The name of the parameter.
@@ -58,8 +60,8 @@ pub enum ResultsError {
     },
     /// The directory contains no completed sweep.
     #[error(
-        "{}: no completed sweep found (create one with `stormglass sweep`, or plot a single run with \
-            `--spread` or `--latency`)",
+        "{}: no completed sweep found (create one with `stormglass sweep`, or plot a single run \
+         with `--spread` or `--latency`)",
         .0.display()
     )]
     NoSweep(PathBuf),
@@ -68,7 +70,8 @@ pub enum ResultsError {
     NoRuns,
     /// The values of these parameters would need too many panels.
     #[error(
-        "too many panels, one for each value of {0}; repeat the sweep with a parameter fixed by `-p`"
+        "too many panels, one for each value of {0}; repeat the sweep with a parameter fixed by \
+         `-p`"
     )]
     TooManyPanels(String),
 }

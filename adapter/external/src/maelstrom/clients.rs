@@ -71,8 +71,8 @@ impl Server {
     pub fn on_timer(&mut self, timer: &Timer, cx: &Context<MaelstromNode>) {
         match (timer, self.startup_request) {
             (Timer::Startup, Some((kind, id))) => self.program.fail(format!(
-                "did not respond to `{kind}` within {STARTUP_TIMEOUT}; it must write `{kind}_ok` with \
-                    `\"in_reply_to\": {id}` and a newline to stdout, and flush it"
+                "did not respond to `{kind}` within {STARTUP_TIMEOUT}; it must write `{kind}_ok` \
+                 with `\"in_reply_to\": {id}` and a newline to stdout, and flush it"
             )),
             (Timer::Startup, None) => (),
             (Timer::Timeout(id), _) => {
@@ -117,7 +117,8 @@ impl Server {
             let pending = self.requests.values().filter_map(|(_, body)| body["type"].as_str());
             if pending.chain(self.startup_request.map(|it| it.0)).any(is_ok) {
                 self.program.fail(format!(
-                    "sent a response without `in_reply_to`; set it to the `msg_id` of the request\n    body: {}",
+                    "sent a response without `in_reply_to`; set it to the `msg_id` of the \
+                     request\n    body: {}",
                     summary(body)
                 ));
             }

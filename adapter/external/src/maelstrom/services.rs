@@ -207,7 +207,13 @@ mod tests {
     fn lin_kv_implements_compare_and_set() {
         let services = &mut Services::default();
         let mut cas = |from, to, create| {
-            let body = json!({"type": "cas", "key": "x", "from": from, "to": to, "create_if_not_exists": create});
+            let body = json!({
+                "type": "cas",
+                "key": "x",
+                "from": from,
+                "to": to,
+                "create_if_not_exists": create,
+            });
             call(services, ("lin-kv", 0), (0, 0), body)["code"].as_u64()
         };
         assert_eq!(

@@ -97,8 +97,8 @@ fn abort_unsupported(error: &io::Error) -> ! {
         abort(format!("invalid command: {error}"));
     }
     abort(format!(
-        "cannot create a simulated machine: {error}\n    servers need Linux 5.12 or later on x86-64, ptrace, \
-        and unprivileged user namespaces (see docs/servers.md#requirements)"
+        "cannot create a simulated machine: {error}\n    servers need Linux 5.12 or later on \
+         x86-64, ptrace, and unprivileged user namespaces (see docs/servers.md#requirements)"
     ))
 }
 
@@ -400,7 +400,11 @@ impl Host {
             let Some(id) =
                 serde_json::from_str::<Value>(line).ok().and_then(|it| it["in_reply_to"].as_u64())
             else {
-                abort(self.report(format!("wrote a line to stdout that is not a JSON object with `in_reply_to`; log to stderr instead\n    line: {}", quote(line))));
+                abort(self.report(format!(
+                    "wrote a line to stdout that is not a JSON object with `in_reply_to`; log to \
+                     stderr instead\n    line: {}",
+                    quote(line)
+                )));
             };
             if let Some(completion) = self.session.as_mut().and_then(|it| it.complete(id, line)) {
                 fx.disarm(Timer::Timeout(id));
@@ -485,7 +489,10 @@ impl Host {
         let is_failure = self.group.is_some()
             && (self.hardware.machine.has_served() || restart.is_some())
             && step.unsupported_call.is_none()
-            && matches!(step.end, StepEnd::Exited(status) if !status.success() || restart.is_some());
+            && matches!(
+                step.end,
+                StepEnd::Exited(status) if !status.success() || restart.is_some()
+            );
         let damage = self
             .last_damage
             .clone()
@@ -516,7 +523,8 @@ impl Host {
                 format!("hung in the system call `{call}`, which cannot block in a simulation")
             }
             (StepEnd::TimedOut, None) => format!(
-                "hung in a loop, or needs more than {limit} of CPU time per virtual second (`busy_timeout`)"
+                "hung in a loop, or needs more than {limit} of CPU time per virtual second \
+                 (`busy_timeout`)"
             ),
             (StepEnd::TooMuchOutput, _) => {
                 format!("wrote more than {} MiB of output for one event", OUTPUT_MAX >> 20)

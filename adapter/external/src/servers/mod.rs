@@ -35,7 +35,8 @@ const NODES_MAX: u32 = 250;
 #[marks(
     sync = "a program started to sync a file or a directory",
     damaged_file_read = "a program read a file that a fault had damaged",
-    mapped_file_kept = "a power loss spared a mapped file, because stores are tracked only in files of up to 64 MiB",
+    mapped_file_kept = "a power loss spared a mapped file, because stores are tracked only in \
+        files of up to 64 MiB",
     ..TcpSettings::MARKS
 )]
 pub struct ServersSettings {
@@ -222,7 +223,8 @@ impl ProtocolSpec for ServersSettings {
     }
 
     fn fault_assumptions(&self, _: u32) -> FaultAssumptions {
-        let reason = "the number of servers that may stay down is unknown (`--chaos crashes` stops one anyway)";
+        let reason = "the number of servers that may stay down is unknown (`--chaos crashes` stops \
+            one anyway)";
         FaultAssumptions::default().exclude(FaultFamily::Crashes, reason)
     }
 

@@ -120,7 +120,11 @@ impl Storage {
     /// Returns the storage of a new incarnation, and whether the preceding crash lost or tore an operation.
     pub(crate) fn recover(disk: &DiskImage, env: &mut Env) -> (Storage, bool) {
         let (mut disk, crash) = (disk.clone(), disk.crash(env));
-        let has_lost_writes = matches!(&crash, Some(Change::Recover { kept, unsynced, is_torn }) if *is_torn || kept.len() < *unsynced);
+        let has_lost_writes = matches!(
+            &crash,
+            Some(Change::Recover { kept, unsynced, is_torn })
+                if *is_torn || kept.len() < *unsynced
+        );
         if let Some(change) = &crash {
             disk.apply(change.clone());
         }

@@ -73,9 +73,11 @@ fn external_tools_open_exported_files() {
 /// Renders a diagram in a browser, as a Markdown page would.
 fn assert_mermaid_renders(dir: &Path, script: &Path, diagram: &str) {
     let page = format!(
-        "<!DOCTYPE html><meta charset=utf-8><script src=\"file://{}\"></script><pre id=out></pre><script>\n\
+        "<!DOCTYPE html><meta charset=utf-8><script src=\"file://{}\"></script><pre \
+         id=out></pre><script>\n\
          mermaid.initialize({{ startOnLoad: false }});\n\
-         mermaid.render('drawn', {}).then(({{ svg }}) => document.title = 'drawn ' + svg.length, error => document.title = 'refused ' + error);\n\
+         mermaid.render('drawn', {}).then(({{ svg }}) => document.title = 'drawn ' + svg.length, \
+         error => document.title = 'refused ' + error);\n\
          </script>",
         script.display(),
         Value::from(diagram).to_string().replace('<', "\\u003c")

@@ -138,8 +138,9 @@ fn assert_agreement_costs(sizes: &[u64]) {
         let min_size = if protocol.starts_with("Pbft") { 4 } else { 2 };
         for n in sizes.iter().filter(|n| **n >= min_size) {
             let text = format!(
-                "Scenario(name: \"count\", nodes: {n}, network: (latency: Fixed(\"2ms\")), protocol: {protocol}, \
-                 links: {links}, workload: [{workload}], expect: [\"messages > 0\"], stop: (at: \"100s\"))"
+                "Scenario(name: \"count\", nodes: {n}, network: (latency: Fixed(\"2ms\")), \
+                 protocol: {protocol}, links: {links}, workload: [{workload}], expect: [\"messages \
+                 > 0\"], stop: (at: \"100s\"))"
             );
             runs.push((text, cost(*n)));
         }
@@ -176,10 +177,11 @@ fn raft_command_cost_over_udp_matches_formula() {
     let measured = parallel_map(&runs, |n| {
         let workspace = TestWorkspace::new();
         let text = format!(
-            "Scenario(name: \"count\", nodes: {n}, network: (latency: Fixed(\"2ms\")), protocol: Raft(timeout: \"2s\", \
-             timeout_max: \"2s\", heartbeat_every: \"1900ms\", pre_vote: false), faults: [Drift(node: 1..={}, ppm: -700_000)], \
-             workload: [(at: \"3s\", node: 0, do: Append(\"hello\"))], expect: [\"messages > 0\"], \
-             stop: (at: \"3600ms\", when: Never))",
+            "Scenario(name: \"count\", nodes: {n}, network: (latency: Fixed(\"2ms\")), protocol: \
+             Raft(timeout: \"2s\", timeout_max: \"2s\", heartbeat_every: \"1900ms\", pre_vote: \
+             false), faults: [Drift(node: 1..={}, ppm: -700_000)], workload: [(at: \"3s\", node: \
+             0, do: Append(\"hello\"))], expect: [\"messages > 0\"], stop: (at: \"3600ms\", when: \
+             Never))",
             n - 1
         );
         workspace.write("count.ron", &text);

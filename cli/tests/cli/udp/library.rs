@@ -251,7 +251,8 @@ pub fn one_scenario_per_protocol() -> &'static [UntimedScenario] {
             let name = entry.info.name;
             assert!(
                 scenarios.iter().any(|it| it.protocol == name),
-                "add a library scenario for {name} with at most {NODES_MAX} nodes and no expected violation"
+                "add a library scenario for {name} with at most {NODES_MAX} nodes and no expected \
+                 violation"
             );
         }
         scenarios

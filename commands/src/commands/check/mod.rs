@@ -76,7 +76,8 @@ pub fn search(
     if let Some(seed) = args.overriding.seed.filter(|seed| seed.is_random) {
         if args.shard.is_some() {
             return Err(Error::usage(
-                "all shards need the same seed; pass a number, such as the ID of the job, instead of `--seed random`",
+                "all shards need the same seed; pass a number, such as the ID of the job, instead \
+                 of `--seed random`",
             ));
         }
         out.eprintln(format_args!("random seed: --seed {}", seed.value));
@@ -185,7 +186,10 @@ impl ScenarioCheck<'_> {
             let name = &scenario.name;
             let settings = search::varied_settings(scenario).join(", ");
             out.note(match settings.as_str() {
-                "" => format!("{name}: no settings to vary; a protocol declares them with `vary`, and those that the scenario sets stay fixed"),
+                "" => format!(
+                    "{name}: no settings to vary; a protocol declares them with `vary`, and those \
+                     that the scenario sets stay fixed"
+                ),
                 _ => format!("{name}: varying {settings}"),
             });
         }
@@ -254,9 +258,12 @@ impl ScenarioCheck<'_> {
             return true;
         }
         self.out.print(format_args!(
-            "{}   {}: two runs with the same seed differ, so failures could not be reproduced\n  {}\n{}",
+            "{}   {}: two runs with the same seed differ, so failures could not be reproduced\n  \
+             {}\n{}",
             self.out.style(Style::Failure, "NONDETERMINISM"),
-            scenario.name, nondeterminism_causes(&scenario), self.reproduce_line(self.args.seeds.first)
+            scenario.name,
+            nondeterminism_causes(&scenario),
+            self.reproduce_line(self.args.seeds.first)
         ));
         false
     }
@@ -324,7 +331,10 @@ impl ScenarioCheck<'_> {
         }
         if let Some((property, percent)) = profiler.dominant_checker(search.scenario) {
             let name = &search.scenario.name;
-            self.out.note(format_args!("{name}: checking `{property}` took {percent}% of the search's time; a search without that assertion, or with fewer requests, makes more runs"));
+            self.out.note(format_args!(
+                "{name}: checking `{property}` took {percent}% of the search's time; a search \
+                 without that assertion, or with fewer requests, makes more runs"
+            ));
         }
         self.minimize_failures(findings, &mut stats);
         stats

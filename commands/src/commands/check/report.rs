@@ -85,7 +85,8 @@ impl ScenarioCheck<'_> {
                 n => format!(" and {n} more"),
             };
             self.out.note(format_args!(
-                "{name}: `{text}`{others} not checked under random faults; `--expect '{text}'` checks it anyway"
+                "{name}: `{text}`{others} not checked under random faults; `--expect '{text}'` \
+                 checks it anyway"
             ));
         }
     }

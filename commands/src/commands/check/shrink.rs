@@ -30,7 +30,8 @@ pub(super) fn shrink(
         let program = program_name();
         let file = shell_quote(name);
         return Err(Error::usage(format!(
-            "{file} is a scenario, not a run; use `{program} run {file}` and then `{program} check --shrink`"
+            "{file} is a scenario, not a run; use `{program} run {file}` and then `{program} check \
+             --shrink`"
         )));
     }
     interrupt::install_handler(false);
@@ -46,7 +47,8 @@ pub(super) fn shrink(
     let outcome = evaluate(&scenario, options);
     if outcome.verdict == Verdict::Nondeterministic {
         let message = format!(
-            "{path}: two runs with the same seed differ, so the failure cannot be minimized\n{NONDETERMINISM_CAUSES}"
+            "{path}: two runs with the same seed differ, so the failure cannot be minimized\n\
+             {NONDETERMINISM_CAUSES}"
         );
         return Err(Error::new(Exit::Nondeterminism, message));
     }

@@ -136,7 +136,8 @@ fn explain_name(registry: &Registry, query: &str) -> Result<String, String> {
             .map(|suggestion| format!(" (did you mean `{suggestion}`?)"))
             .unwrap_or_default();
         return Err(format!(
-            "unknown scenario field `{query}`{suggestion}; `stormglass explain scenario` lists all fields"
+            "unknown scenario field `{query}`{suggestion}; `stormglass explain scenario` lists all \
+             fields"
         ));
     }
     if let Some(results) = search::search(registry, &reference, query) {
@@ -154,9 +155,10 @@ fn explain_name(registry: &Registry, query: &str) -> Result<String, String> {
         .map(|suggestion| format!(" (did you mean `{suggestion}`?)"))
         .unwrap_or_default();
     Err(format!(
-        "nothing matches `{query}`{suggestion}; try one of these:\n  a search term   consensus\n  a field         scenario.network.loss\n  \
-         an error code   S110\n  a protocol      EagerMulticast\n  a property      agreement, RB4\n  a metric        messages\n  \
-         a run           latest\n  an event        latest#19"
+        "nothing matches `{query}`{suggestion}; try one of these:\n  a search term   consensus\n  \
+         a field         scenario.network.loss\n  an error code   S110\n  a protocol      \
+         EagerMulticast\n  a property      agreement, RB4\n  a metric        messages\n  a \
+         run           latest\n  an event        latest#19"
     ))
 }
 
@@ -240,7 +242,8 @@ fn explain_properties_by_label(registry: &Registry, name: &str) -> Option<String
                 numbers => format!(" ({})", numbers.join(", ")),
             };
             format!(
-                "{}{numbers}, {kind}\n  {}\n  assertion   \"{word} {}{within}\"\n  protocols   {}\n",
+                "{}{numbers}, {kind}\n  {}\n  assertion   \"{word} {}{within}\"\n  protocols   \
+                 {}\n",
                 info.name,
                 info.description,
                 info.name,
@@ -292,16 +295,19 @@ fn describe_metric(info: &MetricInfo) -> String {
     };
     if info.kind == MetricKind::Gauge {
         return format!(
-            "{name}, a gauge\n  {query}\n  assertion   \"max({name}) <= {bound}\", or with min or mean\n"
+            "{name}, a gauge\n  {query}\n  assertion   \"max({name}) <= {bound}\", or with min or \
+             mean\n"
         );
     }
     if info.kind == MetricKind::Distribution {
         return format!(
-            "{name}, a distribution\n  {query}\n  assertion   \"p99({name}) <= {bound}\"\n  statistics  min, mean, max, p1 .. p99, p999 (nearest-rank percentiles)\n"
+            "{name}, a distribution\n  {query}\n  assertion   \"p99({name}) <= {bound}\"\n  \
+             statistics  min, mean, max, p1 .. p99, p999 (nearest-rank percentiles)\n"
         );
     }
     format!(
-        "{name}, a metric\n  {query}\n  assertion   \"{name} <= {bound}\", or with another comparison such as >=\n"
+        "{name}, a metric\n  {query}\n  assertion   \"{name} <= {bound}\", or with another \
+         comparison such as >=\n"
     )
 }
 

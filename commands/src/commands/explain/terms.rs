@@ -6,73 +6,82 @@ use crate::output::console::wrap_words;
 pub(super) const TERMS: [(&str, &str); 18] = [
     (
         "Marked",
-        "`Crash(node: Marked(\"leader_elected\"), at: \"1s\")`: the node that most recently recorded this mark \
-            when the fault fires. `stormglass list marks` lists all marks.",
+        "`Crash(node: Marked(\"leader_elected\"), at: \"1s\")`: the node that most recently \
+         recorded this mark when the fault fires. `stormglass list marks` lists all marks.",
     ),
     ("First", "`node: First(3)`: nodes 0, 1 and 2."),
     (
         "Random",
-        "`node: Random(count: 2)`: two nodes chosen by the seed. `Random(fraction: 0.1)`: a tenth of the nodes.",
+        "`node: Random(count: 2)`: two nodes chosen by the seed. `Random(fraction: 0.1)`: a tenth \
+         of the nodes.",
     ),
     ("always", "`always no_duplication`: the safety property is never violated during the run."),
     (
         "eventually",
-        "`eventually agreement within 1s`: the liveness property is satisfied before its deadline. See `within`.",
+        "`eventually agreement within 1s`: the liveness property is satisfied before its deadline. \
+         See `within`.",
     ),
     (
         "inconclusive",
-        "The result of an assertion that the run could not decide: an obligation was still pending when the run \
-            ended, or the property was never exercised. Extend the run (`stop: (at: ..)`) or the workload. `check` \
-            prints the first inconclusive run and the command that reproduces it.",
+        "The result of an assertion that the run could not decide: an obligation was still pending \
+         when the run ended, or the property was never exercised. Extend the run (`stop: (at: \
+         ..)`) or the workload. `check` prints the first inconclusive run and the command that \
+         reproduces it.",
     ),
     (
         "link_overhead",
         "The acknowledgments, retransmissions and forwarded messages that the links add, per \
-            request. It equals `(messages - sends) / requests`, so it is negative if the links combine messages.",
+         request. It equals `(messages - sends) / requests`, so it is negative if the links \
+         combine messages.",
     ),
     (
         "chaos",
-        "`stormglass check FILE --chaos` injects random faults into each run, within the protocol's fault model: \
-            crashes, restarts, partitions, pauses, delays, reordering, message loss, clock faults, disk faults and \
-            Byzantine nodes. `--run 7` repeats run 7. In a file, `faults: [Chaos()]` has the same effect.",
+        "`stormglass check FILE --chaos` injects random faults into each run, within the \
+         protocol's fault model: crashes, restarts, partitions, pauses, delays, reordering, \
+         message loss, clock faults, disk faults and Byzantine nodes. `--run 7` repeats run 7. In \
+         a file, `faults: [Chaos()]` has the same effect.",
     ),
     (
         "within",
-        "`eventually agreement within 1s`: the time limit for each obligation, counted from the event that creates \
-            the obligation, such as a multicast. If a temporary fault occurs before the deadline, the time limit \
-            starts again when the fault ends. It also starts again at the global stabilization time. A fault does not \
-            extend the deadline if it never fires, fires after the deadline, or recurs forever. A partition fires when \
-            it blocks its first message. If an obligation was pending when the last fault ended, the report shows how \
-            much longer it remained pending.",
+        "`eventually agreement within 1s`: the time limit for each obligation, counted from the \
+         event that creates the obligation, such as a multicast. If a temporary fault occurs \
+         before the deadline, the time limit starts again when the fault ends. It also starts \
+         again at the global stabilization time. A fault does not extend the deadline if it never \
+         fires, fires after the deadline, or recurs forever. A partition fires when it blocks its \
+         first message. If an obligation was pending when the last fault ended, the report shows \
+         how much longer it remained pending.",
     ),
     (
         "for",
-        "`for nodes [0, 2..=5]: always strong_accuracy` checks a property only for these nodes. `for 90% of nodes: \
-            ..` requires it for any 90% of the nodes.",
+        "`for nodes [0, 2..=5]: always strong_accuracy` checks a property only for these nodes. \
+         `for 90% of nodes: ..` requires it for any 90% of the nodes.",
     ),
     (
         "sometimes",
-        "`sometimes delivered_via_relay`: the mark is recorded, or the property is exercised, at least once. \
-            Otherwise the run is inconclusive.",
+        "`sometimes delivered_via_relay`: the mark is recorded, or the property is exercised, at \
+         least once. Otherwise the run is inconclusive.",
     ),
     (
         "outputs",
-        "`node 3 outputs 'a'`: the node has an output that matches the pattern. The subject can also be `every node`, \
-            `some node` or `no node`. A pattern can name a kind or fields, as in `Decide('x')` or `(balance: 40)`. Add \
-            `2 times` for an exact count, and `within 1s` for a deadline that is measured from the start of the run.",
+        "`node 3 outputs 'a'`: the node has an output that matches the pattern. The subject can \
+         also be `every node`, `some node` or `no node`. A pattern can name a kind or fields, as \
+         in `Decide('x')` or `(balance: 40)`. Add `2 times` for an exact count, and `within 1s` \
+         for a deadline that is measured from the start of the run.",
     ),
     (
         "program_assertions",
-        "No Antithesis SDK assertion fails, and no client exits with an error. Every `Servers` scenario checks it.",
+        "No Antithesis SDK assertion fails, and no client exits with an error. Every `Servers` \
+         scenario checks it.",
     ),
     (
         "where",
-        "`messages <= 20 where n == 5`: the assertion applies only if the parameters satisfy this condition.",
+        "`messages <= 20 where n == 5`: the assertion applies only if the parameters satisfy this \
+         condition.",
     ),
     (
         "after",
-        "`success_ratio after 20s >= 0.9`: the metric over the part of the run after this time. For a metric that \
-            describes a state, such as `residue`, this is the final value.",
+        "`success_ratio after 20s >= 0.9`: the metric over the part of the run after this time. \
+         For a metric that describes a state, such as `residue`, this is the final value.",
     ),
     (
         "before",
@@ -81,9 +90,10 @@ pub(super) const TERMS: [(&str, &str); 18] = [
     ("between", "`messages between 5s and 10s <= 100`: the metric over this interval."),
     (
         "recovery",
-        "`recovery(success_ratio >= 0.9) <= 3s`: the condition holds again within this time after the last fault, \
-            and keeps holding. The condition is evaluated over windows of one tenth of that time. A window does not \
-            count as recovered if calls are pending and none completes.",
+        "`recovery(success_ratio >= 0.9) <= 3s`: the condition holds again within this time after \
+         the last fault, and keeps holding. The condition is evaluated over windows of one tenth \
+         of that time. A window does not count as recovered if calls are pending and none \
+         completes.",
     ),
 ];
 

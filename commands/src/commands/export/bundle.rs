@@ -46,8 +46,9 @@ pub(super) fn export_bundle(
     let outside: String = outside.map(|path| format!("\n  {}", display(path))).collect();
     if !outside.is_empty() && !args.allow_outside_files {
         return Err(Error::usage(format!(
-            "the bundle would include these files, which are outside the scenario's directory or have changed since the \
-                run:{outside}\nif you want to share them, pass `--allow-outside-files`"
+            "the bundle would include these files, which are outside the scenario's directory or \
+             have changed since the run:{outside}\nif you want to share them, pass \
+             `--allow-outside-files`"
         )));
     }
     check_overwrite(&output, args.force)?;

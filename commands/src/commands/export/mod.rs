@@ -210,7 +210,8 @@ fn render(
     min_lanes: u32,
 ) -> Result<Vec<u8>, Error> {
     let count = selected.len();
-    let hint = "filter them with --causes-of, --nodes, --kinds, --from and --until, or use `stormglass view`";
+    let hint = "filter them with --causes-of, --nodes, --kinds, --from and --until, or use \
+        `stormglass view`";
     let too_many_events_error = |limit: &str| {
         let error = format!("{count} events are too many for {limit}: {hint}");
         Err(Error::usage(error))
@@ -277,7 +278,8 @@ fn render(
 fn note_if_too_many(out: Console, warning: &str, count: usize, limit: usize) {
     if count > limit {
         out.note(format_args!(
-            "note: {warning} {count} events (filter them with --causes-of, --nodes, --kinds, --from and --until)"
+            "note: {warning} {count} events (filter them with --causes-of, --nodes, --kinds, \
+             --from and --until)"
         ));
     }
 }
@@ -305,7 +307,8 @@ fn note_omissions(out: Console, has_matches: bool, unrecorded: u64) {
     }
     if unrecorded > 0 {
         out.note(format_args!(
-            "note: {unrecorded} more events were not recorded (use `stormglass run --trace full` to record them)"
+            "note: {unrecorded} more events were not recorded (use `stormglass run --trace full` \
+             to record them)"
         ));
     }
 }

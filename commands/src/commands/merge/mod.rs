@@ -46,7 +46,8 @@ pub fn merge(out: Console, args: &MergeArgs) -> Result<Exit, Error> {
         (Some(_), None) => return search::merge(out, args, &searches),
         (Some((search, _)), Some((sweep, _))) => {
             return Err(Error::usage(format!(
-                "{search} belongs to a search, and {sweep} to a sweep; pass the directory of only one"
+                "{search} belongs to a search, and {sweep} to a sweep; pass the directory of only \
+                 one"
             )));
         }
         (None, Some(_)) if args.ci.junit.is_some() || args.ci.annotate => {

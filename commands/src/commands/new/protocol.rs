@@ -93,8 +93,8 @@ pub fn create_protocol_crate(
 ) -> Result<Exit, Error> {
     let Some(names) = CrateNames::new(name, port) else {
         let message = format!(
-            "`{name}` is not a valid crate name: use lowercase letters, digits and `-`, starting with a \
-                letter, such as `token-ring`"
+            "`{name}` is not a valid crate name: use lowercase letters, digits and `-`, starting \
+             with a letter, such as `token-ring`"
         );
         return Err(Error::usage(message));
     };
@@ -114,11 +114,15 @@ pub fn create_protocol_crate(
     let source = match source {
         Some(location) => DependencySource::parse(location).ok_or_else(|| {
             Error::usage(format!(
-                "the new crate depends on Stormglass, but `{location}` is not a checkout; pass `--stormglass PATH` or a Git URL"
+                "the new crate depends on Stormglass, but `{location}` is not a checkout; pass \
+                 `--stormglass PATH` or a Git URL"
             ))
         })?,
         None => find_checkout().unwrap_or_else(|| {
-            out.note("note: no checkout was found, so the crate needs this version of Stormglass on crates.io; see `--stormglass`");
+            out.note(
+                "note: no checkout was found, so the crate needs this version of Stormglass on \
+                 crates.io; see `--stormglass`",
+            );
             DependencySource::Registry
         }),
     };

@@ -115,7 +115,8 @@ pub(super) fn validate_name(name: &str) -> Result<&str, Error> {
         return Ok(name.strip_suffix(".ron").unwrap_or(name));
     }
     Err(Error::usage(format!(
-        "`{name}` is not a valid scenario name: use letters, digits, `-`, `_` and `.`, starting with a letter or a digit"
+        "`{name}` is not a valid scenario name: use letters, digits, `-`, `_` and `.`, starting \
+         with a letter or a digit"
     )))
 }
 

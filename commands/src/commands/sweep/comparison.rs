@@ -44,7 +44,8 @@ pub fn format_comparison(comparison: &Comparison) -> String {
             }
         });
         text += &format!(
-            "difference from {baseline_name} on the same seeds, with a 95% confidence interval if there are several\n\n{differences}\n"
+            "difference from {baseline_name} on the same seeds, with a 95% confidence interval if \
+             there are several\n\n{differences}\n"
         );
     }
     // The coefficients of a fit are in base units, which are readable only for counts.

@@ -112,7 +112,8 @@ pub fn sweep(
     let is_partial = args.list || args.run.is_some() || args.only.is_some() || args.shard.is_some();
     if is_comparison && (is_partial || args.json) {
         return Err(Error::usage(
-            "--list, --run, --only, --shard and --json apply to one scenario; sweep each one separately",
+            "--list, --run, --only, --shard and --json apply to one scenario; sweep each one \
+             separately",
         ));
     }
     let metrics_only = ChartArgs { y: args.chart.y.clone(), ..ChartArgs::default() };
@@ -305,7 +306,8 @@ impl<'a> Sweep<'a> {
         if ids.len() == self.plan.runs.len() {
             return Ok(());
         }
-        let error = "two points of this sweep are the same scenario (is a swept parameter set by --set, too?)";
+        let error = "two points of this sweep are the same scenario (is a swept parameter set by \
+            --set, too?)";
         Err(Error::usage(error))
     }
 
@@ -323,7 +325,8 @@ impl<'a> Sweep<'a> {
             self.out.print(self.title());
         }
         if self.plan.description.runs == self.plan.description.variants.len() {
-            let note = "note: nothing varies (add an axis with `-s n=4,8,16..=64`, or repeat each point with `--seeds 20`)";
+            let note = "note: nothing varies (add an axis with `-s n=4,8,16..=64`, or repeat each \
+                point with `--seeds 20`)";
             self.out.note(note);
         }
         let (merged, reused) = self.run_missing(&selected_indices)?;

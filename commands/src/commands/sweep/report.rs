@@ -110,7 +110,8 @@ impl<'a> Sweep<'a> {
                 count => format!("the sweep is missing {count} runs"),
             };
             self.out.print(format_args!(
-                "{} runs of shard {}; {missing}\nsaved      {dir}\nnext       {program} merge {dir}\n",
+                "{} runs of shard {}; {missing}\nsaved      {dir}\nnext       {program} merge \
+                 {dir}\n",
                 rows.len(),
                 self.shard,
             ));

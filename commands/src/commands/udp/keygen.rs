@@ -50,7 +50,8 @@ pub fn keygen(out: Console, args: &KeygenArgs) -> Result<Exit, Error> {
     out.print(format_args!(
         "created  {} keys ({dir}/node-0.key, ...); copy each key only to its node's host\n\
          created  {dir}/peers.ron; fill in the real addresses, then copy it to every host\n\
-         run      {program} udp node FILE --id 0 --peers {dir}/peers.ron --key {dir}/node-0.key --fresh\n",
+         run      {program} udp node FILE --id 0 --peers {dir}/peers.ron --key {dir}/node-0.key \
+         --fresh\n",
         args.nodes
     ));
     Ok(Exit::Success)

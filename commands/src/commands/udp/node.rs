@@ -78,7 +78,8 @@ pub fn node(
     let planned = plan::plan_node(out, registry, received, &args.file, &args.overrides)?;
     if !args.peers.exists() {
         return Err(Error::usage(format!(
-            "{}: no such file; `--peers` takes a peer list, which `stormglass udp keygen DIR -n COUNT` creates",
+            "{}: no such file; `--peers` takes a peer list, which `stormglass udp keygen DIR -n \
+             COUNT` creates",
             args.peers.display()
         )));
     }
@@ -109,7 +110,8 @@ pub fn node(
     };
     if let (Some(links), None) = (secure_links, &keys) {
         return Err(Error::usage(format!(
-            "this scenario uses {links} links, but the peers have no keys; generate them with `stormglass udp keygen`"
+            "this scenario uses {links} links, but the peers have no keys; generate them with \
+             `stormglass udp keygen`"
         )));
     }
     if peers.multicast().is_some() && keys.is_some() {
@@ -119,8 +121,8 @@ pub fn node(
     }
     if args.fresh && args.output_dir.join(format!("{id}-0.recording")).exists() {
         return Err(Error::usage(format!(
-            "{} holds an earlier run of {id}. To start a new run, remove that directory or pass another one with `-o DIR`. \
-                To restart the node within that run, omit --fresh.",
+            "{} holds an earlier run of {id}. To start a new run, remove that directory or pass \
+             another one with `-o DIR`. To restart the node within that run, omit --fresh.",
             args.output_dir.display()
         )));
     }
@@ -227,8 +229,11 @@ fn start(
                 true => {
                     format!("{peer} (it runs a different scenario; use the same file and options)")
                 }
-                false if missing.unauthenticated.contains(peer) => format!("{peer} (it has the wrong keys or cluster name; use the files from one `udp keygen` on all hosts)"),
-false => peer.to_string(),
+                false if missing.unauthenticated.contains(peer) => format!(
+                    "{peer} (it has the wrong keys or cluster name; use the files from one `udp \
+                     keygen` on all hosts)"
+                ),
+                false => peer.to_string(),
             };
             let names: Vec<String> = missing.all.iter().map(name).collect();
             out.note(format_args!(

@@ -172,7 +172,10 @@ fn replay_run(
         && [RESULT, REPORT].iter().any(|name| path.join(name).exists())
     {
         true => {
-            out.note("note: of the saved results, only the verdicts are verified; the metrics, explanations and trace are not");
+            out.note(
+                "note: of the saved results, only the verdicts are verified; the metrics, \
+                 explanations and trace are not",
+            );
             let result = std::fs::read(path.join(RESULT))
                 .ok()
                 .and_then(|it| serde_json::from_slice::<serde_json::Value>(&it).ok());

@@ -187,7 +187,8 @@ impl FinishedRun<'_> {
             ),
             (
                 sum(|counts| counts.sockets.send_losses.too_long),
-                "datagrams were not sent because they exceed the MTU of this host's interface, which must be at least 1228B for IPv4 and 1280B for IPv6",
+                "datagrams were not sent because they exceed the MTU of this host's interface, \
+                 which must be at least 1228B for IPv4 and 1280B for IPv6",
             ),
             (
                 sum(|counts| counts.sockets.send_losses.unreachable),
@@ -199,7 +200,8 @@ impl FinishedRun<'_> {
             ),
             (
                 sum(|counts| counts.sockets.send_losses.other),
-                "datagrams were not sent because of another socket error, such as a wrong address family",
+                "datagrams were not sent because of another socket error, such as a wrong address \
+                 family",
             ),
             (
                 sum(|counts| counts.messages.queue_full),
@@ -222,7 +224,8 @@ impl FinishedRun<'_> {
         if pauses > 0 {
             let _ = writeln!(
                 text,
-                "warning: an event loop stalled for more than a second, {pauses} times; this host is overloaded"
+                "warning: an event loop stalled for more than a second, {pauses} times; this host \
+                 is overloaded"
             );
         }
         text

@@ -91,9 +91,9 @@ pub fn run(
         let nodes = planned.scenario.nodes;
         if args.processes && nodes > NODES_MAX {
             out.note(format_args!(
-                "note: {} has {nodes} nodes and is skipped: --processes starts at most {} processes",
-                planned.scenario.name,
-                NODES_MAX
+                "note: {} has {nodes} nodes and is skipped: --processes starts at most {} \
+                 processes",
+                planned.scenario.name, NODES_MAX
             ));
             continue;
         }
@@ -218,7 +218,8 @@ impl RunCommand<'_> {
             if args.own_network {
                 "only node faults are injected"
             } else {
-                "the scenario's network and faults are applied at the sockets, on top of the real network"
+                "the scenario's network and faults are applied at the sockets, on top of the real \
+                 network"
             }
         );
         let udp_run = RealRun {

@@ -169,7 +169,12 @@ impl LiveServer {
         match (request.method().as_str(), path.split_once('/').unwrap_or((path, ""))) {
             ("GET", ("file", "")) => {
                 // An editor may replace the file in several steps, so a failed read is not an error.
-                let file = self.file.as_ref().and_then(|it| Some(json!({ "path": it.to_string_lossy(), "text": read_scenario(&self.registry, it).ok()? })));
+                let file = self.file.as_ref().and_then(|it| {
+                    Some(json!({
+                        "path": it.to_string_lossy(),
+                        "text": read_scenario(&self.registry, it).ok()?,
+                    }))
+                });
                 let code = self.file.iter().flat_map(|it| self.code_files(it));
                 let modified =
                     |it: PathBuf| format!("{:?}", it.metadata().and_then(|it| it.modified()).ok());

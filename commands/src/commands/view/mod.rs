@@ -77,7 +77,8 @@ pub fn view(
     let is_index = matches!(&dirs[..], [dir] if run_index::is_runs_directory(dir));
     if !has_sweep && args.chart != ChartArgs::default() {
         return Err(Error::usage(
-            "the chart options apply to sweeps; to plot a metric of a run, use `--over-time METRIC`",
+            "the chart options apply to sweeps; to plot a metric of a run, use `--over-time \
+             METRIC`",
         ));
     }
     if args.at.is_some() && (has_sweep || is_index || dirs.len() > 1) {

@@ -123,21 +123,32 @@ impl Anomaly {
     /// Returns the name and the evidence. `key_name` formats a key.
     pub fn describe(&self, key_name: &dyn Fn(u64) -> String) -> String {
         let evidence = match &self.evidence {
-Evidence::Key(key, problem) => format!("on key {}, {problem}", key_name(*key)),
-Evidence::NoSerialOrder => "every order of the writes gives a cycle; none of these transactions can extend the longest serial prefix".into(),
-Evidence::Cycle(cycle) => {
-let edges = cycle.iter().zip(1..).map(|(dependency, from)| {
-let to = from % cycle.len() + 1;
-match *dependency {
-Dependency::WriteWrite(key) => format!("T{from} wrote key {} before T{to} (ww)", key_name(key)),
-Dependency::WriteRead(key) => format!("T{from} wrote the value of key {} that T{to} read (wr)", key_name(key)),
-Dependency::ReadWrite(key) => format!("T{from} missed T{to}'s write to key {} (rw)", key_name(key)),
-Dependency::RealTime => format!("T{from} finished before T{to} began (rt)"),
-}
-});
-Vec::from_iter(edges).join(", and ")
-}
-};
+            Evidence::Key(key, problem) => format!("on key {}, {problem}", key_name(*key)),
+            Evidence::NoSerialOrder => {
+                "every order of the writes gives a cycle; none of these transactions can extend \
+                 the longest serial prefix"
+                    .into()
+            }
+            Evidence::Cycle(cycle) => {
+                let edges = cycle.iter().zip(1..).map(|(dependency, from)| {
+                    let to = from % cycle.len() + 1;
+                    match *dependency {
+                        Dependency::WriteWrite(key) => {
+                            format!("T{from} wrote key {} before T{to} (ww)", key_name(key))
+                        }
+                        Dependency::WriteRead(key) => format!(
+                            "T{from} wrote the value of key {} that T{to} read (wr)",
+                            key_name(key)
+                        ),
+                        Dependency::ReadWrite(key) => {
+                            format!("T{from} missed T{to}'s write to key {} (rw)", key_name(key))
+                        }
+                        Dependency::RealTime => format!("T{from} finished before T{to} began (rt)"),
+                    }
+                });
+                Vec::from_iter(edges).join(", and ")
+            }
+        };
         format!("{}: {evidence}", self.name)
     }
 }

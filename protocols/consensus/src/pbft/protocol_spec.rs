@@ -15,7 +15,8 @@ use crate::request_ids::{CommandWithId, RequestIds};
     view_entered = "a replica entered a new view",
     checkpoint_stable = "a checkpoint became stable, so the log before it can be discarded",
     signature_rejected = "a signature was invalid, or a certificate had too few signatures",
-    request_not_supported = "a node received a request for compaction or a membership change, which is not supported",
+    request_not_supported = "a node received a request for compaction or a membership change, \
+        which is not supported",
     pbft_message_rejected = "a node received an unexpected message"
 )]
 pub struct PbftSettings {

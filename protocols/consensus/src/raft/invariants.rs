@@ -27,7 +27,8 @@ pub(super) fn invariants<C: Payload, Q: AtLeast<FairLoss>>() -> Vec<Invariant> {
         ),
         Invariant::pairwise::<Raft<C, Q>>(
             "log_matching",
-            "If two logs contain an entry with the same index and term, they are identical up to that index.",
+            "If two logs contain an entry with the same index and term, they are identical up to \
+             that index.",
             |a, b| log_matching(&a.persistent.log, &b.persistent.log),
         ),
         Invariant::pairwise::<Raft<C, Q>>(

@@ -234,7 +234,8 @@ impl<C: fmt::Display> fmt::Display for Message<C> {
                 let end = offset.saturating_add(chunk.state.len() as u64);
                 write!(
                     f,
-                    "InstallSnapshotChunk{{term {term}, {chunk}, {offset} to {end} of {total_size}}}"
+                    "InstallSnapshotChunk{{term {term}, {chunk}, {offset} to {end} of \
+                     {total_size}}}"
                 )
             }
             Message::AppendEntriesResponse { term, result, .. } => match result {

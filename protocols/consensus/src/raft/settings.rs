@@ -15,7 +15,8 @@ use super::bug::Bug;
     leader_elected = "a candidate became the leader",
     quorum_lost = "the leader lost contact with a majority and stepped down",
     log_conflict = "a follower deleted entries from the end of its log",
-    snapshot_installed = "a follower installed a snapshot because the leader had compacted the entries that it needed",
+    snapshot_installed = "a follower installed a snapshot because the leader had compacted the \
+        entries that it needed",
     change_postponed = "the leader postponed a membership change",
     raft_message_rejected = "a node received an unexpected message"
 )]

@@ -19,7 +19,8 @@ properties! {
     pub fn checker() -> ClockSync;
 
     Safety bounded_error [timed] => bounded_error(),
-        "When a process sets its clock, the clock differs from the true time by at most the reported error bound.";
+        "When a process sets its clock, the clock differs from the true time by at most the \
+         reported error bound.";
     Liveness termination => termination(),
         "Every correct process that requests synchronization eventually sets its clock.";
 }

@@ -147,8 +147,11 @@ impl RicartAgrawala {
     }
 
     fn enter_if_all_replied(&mut self, fx: &mut impl Effects<Self>) {
-        if matches!(&self.state, State::Wanted { outstanding_replies, .. } if outstanding_replies.is_empty())
-        {
+        if matches!(
+            &self.state,
+            State::Wanted { outstanding_replies, .. }
+                if outstanding_replies.is_empty()
+        ) {
             self.state = State::Held;
             fx.indicate(ExclusionIndication::Entered);
         }
@@ -158,7 +161,8 @@ impl RicartAgrawala {
 /// The settings of `RicartAgrawala`.
 #[derive(Clone, Copy, Debug, macros::Settings)]
 #[marks(
-    reply_deferred = "a node deferred its reply because it is in the critical section or has priority",
+    reply_deferred = "a node deferred its reply because it is in the critical section or has \
+        priority",
     UNEXPECTED_MESSAGE
 )]
 pub struct RicartAgrawalaSettings {

@@ -20,7 +20,8 @@ properties! {
     Safety conservation [cross_node] => conservation(nodes),
         "The balances and in-flight transfers of a complete snapshot add up to the initial total.";
     Liveness termination => termination(nodes),
-        "If a process records its state for a snapshot, then every correct process eventually completes that snapshot.";
+        "If a process records its state for a snapshot, then every correct process eventually \
+         completes that snapshot.";
 }
 
 /// The positions of transfers and recorded states in the history of each process.
@@ -50,7 +51,8 @@ fn consistent_cut() -> impl Checker<Snapshot> {
                 for (&sender, (sent, recorded)) in &*cut {
                     if state.received.get(&(node, sender)) >= Some(sent) {
                         let message = format!(
-                            "snapshot {snapshot} includes a transfer that {} received, but that {} had not sent",
+                            "snapshot {snapshot} includes a transfer that {} received, but that {} \
+                             had not sent",
                             node.named(),
                             sender.named()
                         );

@@ -50,5 +50,6 @@ properties! {
     Safety strong_accuracy("PFD2") as STRONG_ACCURACY => StrongAccuracy::default(),
         "If a process is suspected by any process, it has crashed.";
     Liveness eventual_strong_accuracy("EPFD2") as EVENTUAL_STRONG_ACCURACY => EventualStrongAccuracy::new(nodes),
-        "Once the system has been free of temporary faults for some time, no correct process is suspected by any correct process.";
+        "Once the system has been free of temporary faults for some time, no correct process is \
+         suspected by any correct process.";
 }

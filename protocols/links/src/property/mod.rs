@@ -67,7 +67,8 @@ impl Guarantees for Reliable {
 impl Guarantees for Logged {
     const GUARANTEED: &'static [PropertyInfo] = &[
         PropertyInfo {
-            description: "If a process that never crashes sends a message to a correct process, the receiver eventually delivers it.",
+            description: "If a process that never crashes sends a message to a correct process, \
+                the receiver eventually delivers it.",
             ..RELIABLE_DELIVERY.numbered("LPL1")
         },
         NO_DUPLICATION.numbered("LPL2"),
@@ -100,22 +101,28 @@ properties! {
     fn port_checker<M: Payload>(overlay: &Overlay, senders: Senders) -> Port<M>;
 
     Liveness fair_loss("FLL1") as FAIR_LOSS => FairDelivery(MessageLedger::new(overlay)),
-        "If a correct process keeps sending a message to a correct process, copies of it keep arriving.";
+        "If a correct process keeps sending a message to a correct process, copies of it keep \
+         arriving.";
     Liveness finite_duplication("FLL2") as FINITE_DUPLICATION => FiniteDuplication(MessageLedger::new(overlay)),
         "If a correct process stops sending a message, copies of it stop arriving.";
     Liveness stubborn_delivery("SL1") as STUBBORN_DELIVERY => StubbornDelivery(MessageLedger::new(overlay)),
-        "If a correct process sends a message once to a correct process, the receiver delivers it infinitely often.";
+        "If a correct process sends a message once to a correct process, the receiver delivers it \
+         infinitely often.";
     Liveness reliable_delivery("PL1") as RELIABLE_DELIVERY =>
         ReliableDelivery { senders, ledger: MessageLedger::new(overlay) },
-        "If a correct process sends a message to a correct process, the receiver eventually delivers it.";
+        "If a correct process sends a message to a correct process, the receiver eventually \
+         delivers it.";
     Safety no_duplication("PL2") as NO_DUPLICATION => no_duplication(overlay.clone()),
-        "No process delivers a message more than once. Repeating a logged delivery at recovery does not count.";
+        "No process delivers a message more than once. Repeating a logged delivery at recovery \
+         does not count.";
     Safety no_creation("PL3") [detecting_forgery] as NO_CREATION => no_creation(overlay.clone(), true),
         "If a process delivers a message with sender p, then p previously sent that message to it.";
     Safety fifo_delivery("FPL4") as FIFO_DELIVERY => FifoDelivery::new(MessageLedger::new(overlay)),
-        "If a process sends two messages to the same process, the later is not delivered before the earlier.";
+        "If a process sends two messages to the same process, the later is not delivered before \
+         the earlier.";
     Safety authenticity("AL3") [detecting_forgery] as AUTHENTICITY => no_creation(overlay.clone(), false),
-        "If a process delivers a message with a correct sender p, then p previously sent that message to it.";
+        "If a process delivers a message with a correct sender p, then p previously sent that \
+         message to it.";
 }
 
 /// Returns the checker of the property `name` for the processes of `overlay`, or `None` if the name is unknown.

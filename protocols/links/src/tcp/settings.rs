@@ -35,7 +35,8 @@ impl Tls {
 #[settings(validate = TcpSettings::validate)]
 #[marks(
     tcp_retransmitted = "TCP retransmitted a segment",
-    tcp_out_of_order = "a TCP segment arrived after a gap, which blocks delivery until it is filled",
+    tcp_out_of_order = "a TCP segment arrived after a gap, which blocks delivery until it is \
+        filled",
     tcp_zero_window = "a TCP sender stopped because the receive window was full",
     tcp_reset = "a TCP connection was reset by its peer",
     tcp_refused = "a TCP connection was refused",

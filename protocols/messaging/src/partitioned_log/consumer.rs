@@ -264,7 +264,8 @@ fn check_bounded_buffer<Q: AtLeast<FairLoss>>(
             if record_count > limit as usize {
                 let node = process.node.named();
                 return Err(format!(
-                    "{node} holds {record_count} records of p{partition}, but the batch size is {limit}"
+                    "{node} holds {record_count} records of p{partition}, but the batch size is \
+                     {limit}"
                 ));
             }
         }

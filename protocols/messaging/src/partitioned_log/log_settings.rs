@@ -30,13 +30,15 @@ type ClusterLink<N> = Link<Partitioned<Either<N, ClusterMessage>>, FairLoss>;
 #[derive(Clone, Debug, macros::Settings)]
 #[settings(context = has_replicas: bool = false)]
 #[marks(
-    member_replaced = "a restarted consumer caused an immediate rebalance; Kafka would wait for its old session to expire, or not rebalance for a static member",
+    member_replaced = "a restarted consumer caused an immediate rebalance; Kafka would wait for \
+        its old session to expire, or not rebalance for a static member",
     rebalanced = "a consumer group rebalanced its partitions",
     commit_rejected = "an offset commit was rejected because the partition has been reassigned",
     poll_overdue = "a consumer did not poll within `poll_max` and left its group",
     version_unknown = "a consumer received a record with an unsupported version",
     broker_message_rejected = "a node received an unexpected message",
-    offset_reset_to_latest = "a group whose committed offset was missing or out of range skipped the existing records (`offset_reset: Latest`)",
+    offset_reset_to_latest = "a group whose committed offset was missing or out of range skipped \
+        the existing records (`offset_reset: Latest`)",
     offset_missing = "a consumer stopped because its group has no offset (`offset_reset: None`)"
 )]
 pub(super) struct LogSettings {

@@ -55,7 +55,8 @@ impl Property<Messaging> for KeyOrder {
             let description = Description::about(
                 id,
                 format!(
-                    "{} processed {id} after {last}, a later message with the same producer and key",
+                    "{} processed {id} after {last}, a later message with the same producer and \
+                     key",
                     node.named()
                 ),
             );

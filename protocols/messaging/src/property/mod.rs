@@ -49,18 +49,22 @@ properties! {
     pub fn checker() -> Messaging;
 
     Liveness no_lost_message => NoLostMessage::default(),
-        "Every accepted message is eventually processed from each queue that it was routed to, or the broker \
-            reports it as expired, dropped or dead-lettered.";
+        "Every accepted message is eventually processed from each queue that it was routed to, or \
+         the broker reports it as expired, dropped or dead-lettered.";
     Safety no_duplicate_effect => NoDuplicateEffect::default(),
-        "No message is processed twice from one queue. A recovering consumer may report a message from its inbox again; that is not a duplicate.";
+        "No message is processed twice from one queue. A recovering consumer may report a message \
+         from its inbox again; that is not a duplicate.";
     Safety key_order => KeyOrder::default(),
-        "Messages of one producer with the same key are processed in the order in which they were published.";
+        "Messages of one producer with the same key are processed in the order in which they were \
+         published.";
     Safety partition_order => partition_order(),
-        "The messages of a queue, or the records of a partition, are processed in their stored order, regardless of the producer.";
+        "The messages of a queue, or the records of a partition, are processed in their stored \
+         order, regardless of the producer.";
     Liveness every_publish_answered => every_publish_answered(),
         "Every message that a correct producer publishes is eventually accepted or rejected.";
     Liveness every_reply_received => EveryReplyReceived::default(),
-        "Unless a producer crashes permanently, each of its requests eventually gets a reply that it can match to the request.";
+        "Unless a producer crashes permanently, each of its requests eventually gets a reply that \
+         it can match to the request.";
     Liveness no_lost_event => dual_write(DualWritePart::Event),
         "If a producer commits a state change, its event is eventually processed.";
     Liveness no_ghost_event => dual_write(DualWritePart::Change),
@@ -70,7 +74,9 @@ properties! {
     Safety no_leaked_field => no_leaked_field(),
         "No consumer receives a field that its queue is not permitted to see (`allowed_fields`).";
     Liveness every_record_replayed => every_record_replayed(),
-        "When a log is replayed from its beginning, every record that was accepted and not deleted is eventually processed again.";
+        "When a log is replayed from its beginning, every record that was accepted and not deleted \
+         is eventually processed again.";
     Liveness exact_counts => ExactCounts::default(),
-        "For each key, once its records stop arriving, the reported counts eventually add up to the number of accepted records.";
+        "For each key, once its records stop arriving, the reported counts eventually add up to \
+         the number of accepted records.";
 }

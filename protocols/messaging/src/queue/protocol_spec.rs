@@ -32,11 +32,13 @@ const NEED_PROCESSING: &[&str] = &["no_lost_message", "no_lost_event", "every_re
 #[settings(validate = Self::validate)]
 #[marks(
     redelivered = "the broker redelivered a message after a failed attempt",
-    visibility_timeout = "the visibility timeout (`visibility`) expired before the consumer acknowledged a message",
+    visibility_timeout = "the visibility timeout (`visibility`) expired before the consumer \
+        acknowledged a message",
     processing_failed = "a consumer failed to process a message",
     field_missing = "a message lacked a field that its consumer needs",
     version_unknown = "a consumer received a message with an unsupported version",
-    inbox_duplicate = "an inbox or the idempotency store already contained a message, so the duplicate was skipped",
+    inbox_duplicate = "an inbox or the idempotency store already contained a message, so the \
+        duplicate was skipped",
     heartbeat_missed = "a consumer missed its heartbeats, so the broker requeued its messages",
     failover = "the mirror took over from the primary broker",
     reply_unknown = "a producer received a duplicate reply, or one for an unknown request",
@@ -44,7 +46,8 @@ const NEED_PROCESSING: &[&str] = &["no_lost_message", "no_lost_event", "every_re
     message_too_large = "the broker rejected a message larger than `size_max`",
     read_forbidden = "a consumer was not authorized to read a queue",
     unroutable = "a message matched no queue and was dropped, or rejected if it was mandatory",
-    dead_letter_cycle = "a dead letter was discarded instead of returning to a queue that had expired or dropped it",
+    dead_letter_cycle = "a dead letter was discarded instead of returning to a queue that had \
+        expired or dropped it",
     broker_message_rejected = "a node received an unexpected message"
 )]
 pub struct QueueSettings {
@@ -393,7 +396,8 @@ impl QueueSettings {
         if self.database().is_some()
             && (batches || self.transient || confirms_late || self.mirror().is_some())
         {
-            let title = "two-phase commit requires single messages that one broker stores until they are processed";
+            let title = "two-phase commit requires single messages that one broker stores until \
+                they are processed";
             let label = "remove the conflicting setting, or change `publishing`";
             conflict("publishing", title, label);
         }

@@ -221,7 +221,11 @@ pub fn check(h: &History, info: &PropertyInfo) -> Option<Verdict> {
                 // The replay may have committed at any time since this leader received it.
                 let is_receipt = |x: &&Event<MessageEvent>| {
                     x.node == e.node
-                        && matches!(x.value, ReplayReceived { replay: r, partition: p, .. } if (r, p) == (replay, partition))
+                        && matches!(
+                            x.value,
+                            ReplayReceived { replay: r, partition: p, .. }
+                                if (r, p) == (replay, partition)
+                        )
                 };
                 let received = events_before(&events, e.index)
                     .iter()

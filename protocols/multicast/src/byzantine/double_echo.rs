@@ -156,7 +156,8 @@ impl<P: Payload> Bracha<P> {
 #[marks(
     WRONG_SENDER,
     UNKNOWN_SENDER,
-    ready_amplified = "a node sent READY after more than f READY messages, without a quorum of echoes"
+    ready_amplified = "a node sent READY after more than f READY messages, without a quorum of \
+        echoes"
 )]
 pub struct BrachaSettings {
     #[setting(flatten)]

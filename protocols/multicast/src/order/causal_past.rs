@@ -117,7 +117,8 @@ impl<P: Payload, G: AtLeast<Reliable>> CausalPastMulticast<P, G> {
 /// The settings of `CausalPastMulticast`.
 #[derive(Clone, Copy, Debug, macros::Settings)]
 #[marks(
-    causal_past_filled_a_gap = "a message was delivered from the causal past of another message, before its own copy arrived",
+    causal_past_filled_a_gap = "a message was delivered from the causal past of another message, \
+        before its own copy arrived",
     WRONG_MULTICAST_PROTOCOL,
     DELIVERED_VIA_RELAY
 )]

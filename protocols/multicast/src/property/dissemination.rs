@@ -48,16 +48,19 @@ impl<P: Payload> Dissemination<P> {
         ),
         Metric::fraction(
             "residue",
-            "fraction of the expected deliveries that never happened: the nodes that are still susceptible",
+            "fraction of the expected deliveries that never happened: the nodes that are still \
+             susceptible",
         ),
         Metric::fraction(
             "atomicity",
-            "1 if every correct node delivered every message, otherwise 0; its mean over runs is the probability of atomic delivery",
+            "1 if every correct node delivered every message, otherwise 0; its mean over runs is \
+             the probability of atomic delivery",
         )
         .with_windowing(Windowing::WholeRun),
         Metric::number(
             "rounds",
-            "rounds from the first multicast to the last delivery, or communication steps if the protocol has no rounds",
+            "rounds from the first multicast to the last delivery, or communication steps if the \
+             protocol has no rounds",
         )
         .with_windowing(Windowing::WholeRun),
         Metric::per_second(

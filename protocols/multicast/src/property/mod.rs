@@ -164,7 +164,8 @@ properties! {
     Safety no_creation("RB3") [detecting_forgery] as NO_CREATION => no_creation(),
         "If a process delivers a message with sender p, then p previously multicast it.";
     Safety no_duplication("RB2") as NO_DUPLICATION => NoDuplication::new(MessageTable::new(nodes)),
-        "No message is delivered more than once. Repeating a logged delivery at recovery does not count.";
+        "No message is delivered more than once. Repeating a logged delivery at recovery does not \
+         count.";
     Liveness validity("BEB1") as VALIDITY_FOR_ALL =>
         Validity { receivers, table: MessageTable::timed(nodes) },
         "If a correct process multicasts a message, every correct process eventually delivers it.";
@@ -173,24 +174,32 @@ properties! {
         "If a correct process delivers a message, every correct process eventually delivers it.";
     Liveness uniform_agreement("URB4") as UNIFORM_AGREEMENT =>
         Agreement { uniform: true, table: MessageTable::timed(nodes) },
-        "If any process, correct or faulty, delivers a message, every correct process eventually delivers it.";
+        "If any process, correct or faulty, delivers a message, every correct process eventually \
+         delivers it.";
     Safety fifo_order("FRB5") as FIFO_ORDER => MulticastOrder::fifo(nodes),
-        "If a process multicasts one message before another, no correct process delivers the second unless it has delivered the first.";
+        "If a process multicasts one message before another, no correct process delivers the \
+         second unless it has delivered the first.";
     Safety causal_order("CRB5") as CAUSAL_ORDER => MulticastOrder::causal(nodes),
-        "No process delivers a message unless it has delivered every message that potentially caused it.";
+        "No process delivers a message unless it has delivered every message that potentially \
+         caused it.";
     Safety total_order("TOB5") [cross_node] as TOTAL_ORDER => TotalOrderChecker::new(nodes),
-        "If two correct processes deliver the same two messages, they deliver them in the same order.";
+        "If two correct processes deliver the same two messages, they deliver them in the same \
+         order.";
     // This differs from `no_creation` only for Byzantine processes, which the checker ignores.
     Safety integrity("BCB3") [detecting_forgery] as INTEGRITY => no_creation(),
-        "If a correct process delivers a message with a correct sender p, then p previously multicast it.";
+        "If a correct process delivers a message with a correct sender p, then p previously \
+         multicast it.";
     Safety consistency("BCB4") [cross_node] as CONSISTENCY => consistency(nodes),
-        "No two correct processes deliver different messages for one multicast, even if its sender is Byzantine.";
+        "No two correct processes deliver different messages for one multicast, even if its sender \
+         is Byzantine.";
     Liveness totality("BRB5") as TOTALITY => Totality::new(nodes),
-        "If some correct process delivers a message, every correct process eventually delivers a message.";
+        "If some correct process delivers a message, every correct process eventually delivers a \
+         message.";
 }
 
 const VALIDITY: PropertyInfo = PropertyInfo {
-    description: "If a correct process multicasts a message, it eventually delivers the message itself.",
+    description: "If a correct process multicasts a message, it eventually delivers the message \
+        itself.",
     ..VALIDITY_FOR_ALL.numbered("RB1")
 };
 

@@ -196,7 +196,8 @@ impl<P: Payload> Property<Port<P>> for TotalOrderChecker<P> {
                 {
                     let OrderConflict { other, later, delivered_at } = conflict;
                     let description = format!(
-                        "{} delivered {} from {} before {later}, but {} delivered them in the opposite order",
+                        "{} delivered {} from {} before {later}, but {} delivered them in the \
+                         opposite order",
                         other.named(),
                         summary(payload),
                         origin.named(),
@@ -245,7 +246,8 @@ mod tests {
         assert_eq!(
             harness.deliver(2, 0, 1),
             Err(
-                "node 1 delivered 1 from node 0 before 2 from node 0, but node 2 delivered them in the opposite order"
+                "node 1 delivered 1 from node 0 before 2 from node 0, but node 2 delivered them in \
+                 the opposite order"
                     .into()
             )
         );

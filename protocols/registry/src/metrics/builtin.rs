@@ -101,8 +101,8 @@ pub const BUILTIN_METRICS: &[BuiltinMetric] = &[
     builtin_metric(
         "sends",
         |run| Some(run.counters.sends.into()),
-        "messages to other nodes that the protocol passed to its links, excluding link-level retransmissions, \
-            acknowledgments and forwarding",
+        "messages to other nodes that the protocol passed to its links, excluding link-level \
+         retransmissions, acknowledgments and forwarding",
     ),
     BuiltinMetric {
         windowing: Windowing::WholeRun,
@@ -114,8 +114,8 @@ pub const BUILTIN_METRICS: &[BuiltinMetric] = &[
                     run.counters.requests,
                 )
             },
-            "message complexity: the protocol's messages per request, without link overhead and background traffic \
-            ((`sends` - `background_sends`) / `requests`)",
+            "message complexity: the protocol's messages per request, without link overhead and \
+             background traffic ((`sends` - `background_sends`) / `requests`)",
         )
     },
     BuiltinMetric {

@@ -28,7 +28,8 @@ impl MetricValue {
     #[must_use]
     #[expect(
         clippy::cast_precision_loss,
-        reason = "scenario bounds are below 2^53, so a larger metric exceeds them even after rounding"
+        reason = "scenario bounds are below 2^53, so a larger metric exceeds them even after \
+            rounding"
     )]
     pub fn to_f64(self) -> f64 {
         match self {

@@ -189,7 +189,11 @@ impl OutputChecker {
             || pattern.kind().is_some_and(is_absent);
         let total: u64 = self.outputs.values().map(|it| it.total).sum();
         if self.has_opaque_output {
-            return CheckResult::Pending("an output has a map whose keys are neither strings nor numbers, which no pattern can match".to_owned());
+            return CheckResult::Pending(
+                "an output has a map whose keys are neither strings nor numbers, which no pattern \
+                 can match"
+                    .to_owned(),
+            );
         } else if !is_comparable && (self.has_output_of_kind || *times == Some(0)) {
             let example = self.outputs.values().find_map(|it| it.latest.last());
             let example =
@@ -261,7 +265,8 @@ impl OutputChecker {
                 ..Violation::new(late.unwrap_or(self.last), &[*first], message)
             }),
             false => CheckResult::Pending(format!(
-                "{message}; the run ended before the system was idle, so add a deadline such as `within 1s`"
+                "{message}; the run ended before the system was idle, so add a deadline such as \
+                 `within 1s`"
             )),
         }
     }

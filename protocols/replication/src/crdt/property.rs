@@ -27,12 +27,14 @@ properties! {
     pub fn checker(nodes: u32) -> Crdt;
 
     Safety exact_count => check_views(nodes, counter_error),
-        "A replica's counter is the sum of the increments and decrements that the replica has applied.";
+        "A replica's counter is the sum of the increments and decrements that the replica has \
+         applied.";
     Safety add_wins => check_views(nodes, set_error),
-        "A replica's set contains an element if and only if the replica has applied an addition that none of its \
-            applied removals had observed.";
+        "A replica's set contains an element if and only if the replica has applied an addition \
+         that none of its applied removals had observed.";
     Liveness convergence [cross_node] => Convergence { nodes, ..Convergence::default() },
-        "After the last update or restart, all correct replicas eventually have the same updates and the same values.";
+        "After the last update or restart, all correct replicas eventually have the same updates \
+         and the same values.";
 }
 
 /// An update, and the version of its replica before the update.

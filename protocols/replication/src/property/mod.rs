@@ -65,7 +65,8 @@ properties! {
     Safety read_order("ONAR3") [cross_node] => read_order(),
         "No read returns an older value than a read that completed before it began.";
     Safety linearizability("NNAR2") [cross_node] as LINEARIZABILITY => Linearizability::<V>::new(),
-        "Every operation appears to take effect atomically between its invocation and its response.";
+        "Every operation appears to take effect atomically between its invocation and its \
+         response.";
     Safety no_lost_update as NO_LOST_UPDATE => no_lost_update(WriteScope::Any),
         "No write is overridden by a value that its writer had already seen.";
     Safety own_writes as OWN_WRITES => no_lost_update(WriteScope::Own),

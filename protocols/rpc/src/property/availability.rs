@@ -39,18 +39,25 @@ impl Availability {
     pub const METRICS: &'static [Metric] = &[
         Metric::fraction(
             "availability",
-            "share of the time in which the service was available; it is unavailable after 1s of pending or failed calls without a success",
+            "share of the time in which the service was available; it is unavailable after 1s of \
+             pending or failed calls without a success",
         ),
         Metric::durations(
             "downtime",
-            "periods in which a call was pending or had failed and no call succeeded; `max(downtime)` is the longest outage",
+            "periods in which a call was pending or had failed and no call succeeded; \
+             `max(downtime)` is the longest outage",
         )
         .with_windowing(Windowing::WholeRun),
-        Metric::number("pending_calls", "remote calls that have begun and not ended").with_completions("completed_calls")
+        Metric::number("pending_calls", "remote calls that have begun and not ended")
+            .with_completions("completed_calls")
             .with_windowing(Windowing::LastValue),
         Metric::number("completed_calls", "remote calls that ended, with any outcome"),
         Metric::number("rejected_calls", "remote calls that the server rejected"),
-        Metric::number("unsent_calls", "remote calls that a circuit breaker, bulkhead or deadline stopped before they were sent"),
+        Metric::number(
+            "unsent_calls",
+            "remote calls that a circuit breaker, bulkhead or deadline stopped before they were \
+             sent",
+        ),
         Metric::number("expired_calls", "remote calls whose idempotency key had expired"),
         Metric::number("unknown_calls", "remote calls that timed out with an unknown outcome"),
     ];

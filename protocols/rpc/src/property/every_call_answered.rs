@@ -56,7 +56,11 @@ impl<S: Service> EveryCallAnswered<S> {
     fn on_begun(&mut self, moment: Moment, client: NodeId, request: &S::Request) {
         let requested = ExpectedEvent::Begin(client, request.clone(), 0);
         let oldest = self.obligations.first_key_from(&requested).filter(|oldest| {
-            matches!(oldest, ExpectedEvent::Begin(node, requested, _) if *node == client && requested == request)
+            matches!(
+                oldest,
+                ExpectedEvent::Begin(node, requested, _)
+                    if *node == client && requested == request
+            )
         });
         if let Some(oldest) = oldest.cloned() {
             self.obligations.discharge(&oldest, moment);

@@ -84,8 +84,8 @@ impl<S: Service> ExactlyOnceEffect<S> {
                         let message = Description::about(
                             key,
                             format!(
-                                "{} applied {key} {request} as effect {effect}, a number that it had already \
-                                used, so its effects from that number on were lost",
+                                "{} applied {key} {request} as effect {effect}, a number that it \
+                                 had already used, so its effects from that number on were lost",
                                 server.named()
                             ),
                         );
@@ -170,7 +170,8 @@ mod tests {
         assert_eq!(
             harness.try_execute(2, calls[1], Add(2), Value(2), Some(1)),
             Err(
-                "node 2 applied #0.2 Add(2) as effect 1, a number that it had already used, so its effects from that number on were lost"
+                "node 2 applied #0.2 Add(2) as effect 1, a number that it had already used, so its \
+                 effects from that number on were lost"
                     .into()
             )
         );

@@ -114,8 +114,9 @@ mod tests {
         harness.end_as(add, CallOutcome::Unknown);
         assert_eq!(
             harness.try_end(read, CallOutcome::Success(Value(2))),
-            Err("node 1 received `2` for #1.1 Read, but the earlier responses allow only `1` or `3`"
-                .into())
+            Err("node 1 received `2` for #1.1 Read, but the earlier responses allow only `1` or \
+                `3`"
+            .into())
         );
     }
 

@@ -45,16 +45,19 @@ properties! {
     pub fn checker<S: Service>(_nodes: u32) -> Rpc<S>;
 
     Safety at_most_once_effect [cross_node] => AtMostOnceEffect::default(),
-        "No call takes effect twice, on any server. Repeating a logged effect at recovery does not count.";
+        "No call takes effect twice, on any server. Repeating a logged effect at recovery does not \
+         count.";
     Liveness exactly_once_effect => ExactlyOnceEffect::<S>::new(),
-        "Every call that succeeds or starts at a correct client eventually takes effect exactly once, and no server loses an effect.";
+        "Every call that succeeds or starts at a correct client eventually takes effect exactly \
+         once, and no server loses an effect.";
     Liveness no_lost_call => NoLostCall::<S>::new(),
         "Every call that starts at a correct client is eventually executed.";
     Liveness every_call_answered => EveryCallAnswered::<S>::new(),
-        "Every call that is submitted to a correct client starts and eventually ends with some outcome.";
+        "Every call that is submitted to a correct client starts and eventually ends with some \
+         outcome.";
     Safety honest_outcome [cross_node] => HonestOutcome::<S>::new(),
-        "If a call succeeds, a server executed it and sent that response. If it is rejected or fails, no correct \
-            server ever executes it.";
+        "If a call succeeds, a server executed it and sent that response. If it is rejected or \
+         fails, no correct server ever executes it.";
     Safety deadline_respected [timed] => DeadlineRespected::<S>::new(),
         "A call ends by its deadline, provided that the client's clock is accurate.";
     Safety single_writer [cross_node] => SingleWriter::default(),

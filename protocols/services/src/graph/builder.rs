@@ -221,7 +221,8 @@ impl<'r> Builder<'r> {
                 let differs =
                     core::mem::replace(&mut endpoint.needs_primary, needs_primary) != needs_primary;
                 if core::mem::replace(&mut is_compiled, true) && differs && settings.replicas > 1 {
-                    let title = "an upgrade cannot move an endpoint between the primary and the read replicas";
+                    let title = "an upgrade cannot move an endpoint between the primary and the \
+                        read replicas";
                     self.error(span, title, "add an endpoint with a new name");
                 }
                 Some(program)

@@ -25,9 +25,11 @@ properties! {
     Safety at_most_once_effect [cross_node] => OnRpc(AtMostOnceEffect::default()),
         "No `Write` step takes effect twice for one call of a client.";
     Safety read_your_writes [cross_node] => Session::new(Guarantee::ReadYourWrites),
-        "A read returns a version at least as recent as the client's writes to that key that succeeded before the read began.";
+        "A read returns a version at least as recent as the client's writes to that key that \
+         succeeded before the read began.";
     Safety monotonic_reads [cross_node] => Session::new(Guarantee::MonotonicReads),
-        "A read returns a version at least as recent as the client's reads of that key that succeeded before the read began.";
+        "A read returns a version at least as recent as the client's reads of that key that \
+         succeeded before the read began.";
 }
 
 /// An RPC checker that observes the calls of the clients and the operations on tables.

@@ -83,7 +83,8 @@ impl Session {
             if position(read) < position(bound) {
                 let node = call.client.named();
                 let message = format!(
-                    "{node} read {read} for key {key} in {call}, although it had already {verb} {bound}"
+                    "{node} read {read} for key {key} in {call}, although it had already {verb} \
+                     {bound}"
                 );
                 let written = self.order.written_at(key, bound);
                 let description = match self.cached.contains(&(key, read)) {

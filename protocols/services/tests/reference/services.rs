@@ -48,10 +48,13 @@ pub fn is_well_formed(h: &History) -> bool {
     let ends = select(&events, finished);
     let begin = |key| first_point(&begins, |begin| begin.value.0 == key);
     let is_written_later = |version: &Version, end: usize| {
-        let write = first_point(
-            &events,
-            |e| matches!(&e.value, Indication::Rpc(Either::Right(x)) if x.request.operation == Operation::Write && x.reply == Reply::Row(version.number)),
-        );
+        let write = first_point(&events, |e| {
+            matches!(
+                &e.value,
+                Indication::Rpc(Either::Right(x))
+                    if x.request.operation == Operation::Write && x.reply == Reply::Row(version.number)
+            )
+        });
         write.is_some_and(|write| write.index > end)
     };
     ends.iter().all(|e| {
@@ -99,7 +102,13 @@ pub fn check(h: &History, info: &PropertyInfo) -> Option<Verdict> {
             let (index, primary) = identity.unwrap_or((0, write.node));
             (write.node.0.saturating_sub(index), primary)
         };
-        let is_write = |e: &&Event<Indication>| matches!(&e.value, Indication::Rpc(Either::Right(x)) if x.request.operation == Operation::Write && x.request.key == row && x.reply == Reply::Row(version.number));
+        let is_write = |e: &&Event<Indication>| {
+            matches!(
+                &e.value,
+                Indication::Rpc(Either::Right(x))
+                    if x.request.operation == Operation::Write && x.request.key == row && x.reply == Reply::Row(version.number)
+            )
+        };
         events_before(&all_events, before)
             .iter()
             .filter(is_write)

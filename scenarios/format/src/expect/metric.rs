@@ -144,7 +144,12 @@ impl AssertionParser<'_> {
             return Some((TimeWindow::WholeRun, index));
         };
         self.check_supports_window(info, index)?;
-        let is_comparison = |(token, _): &(Token<'_>, _)| matches!(token, Token::Symbol(operator) if Comparison::from_symbol(operator).is_some());
+        let is_comparison = |(token, _): &(Token<'_>, _)| {
+            matches!(
+                token,
+                Token::Symbol(operator) if Comparison::from_symbol(operator).is_some()
+            )
+        };
         let offset = self.tokens[index..].iter().position(is_comparison);
         let next = offset.map_or(self.tokens.len(), |offset| index + offset);
         let rest = range.end..self.range_at(next).start;

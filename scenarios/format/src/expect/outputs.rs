@@ -14,7 +14,8 @@ use crate::syntax::lexer::is_identifier;
 
 /// Maximum nesting depth of a pattern.
 const DEPTH_MAX: usize = 32;
-pub(super) const EXAMPLES: &str = "examples: `node 3 outputs 'a'`, `every node outputs Decide('x') within 1s`, `node 0 outputs (origin: 0, payload: 'a') 2 times`, `no node outputs 'b'`";
+pub(super) const EXAMPLES: &str = "examples: `node 3 outputs 'a'`, `every node outputs Decide('x') \
+    within 1s`, `node 0 outputs (origin: 0, payload: 'a') 2 times`, `no node outputs 'b'`";
 
 /// Returns whether an assertion starts with nodes.
 pub(super) fn has_subject(content: &str) -> bool {
@@ -81,7 +82,11 @@ impl<'a> OutputParser<'a> {
         let start = self.offset;
         let pattern = self.pattern(0)?;
         if matches!(pattern, Pattern::Scalar(Value::Number(_) | Value::Bool(_))) {
-            return self.report(&(start..self.offset), "this could match any field, such as a node ID; name the field, as in `(balance: 40)`, or quote a payload, as in `'40'`");
+            return self.report(
+                &(start..self.offset),
+                "this could match any field, such as a node ID; name the field, as in `(balance: \
+                 40)`, or quote a payload, as in `'40'`",
+            );
         }
         let mut times = (first == "no").then_some(0);
         let mut within = None;

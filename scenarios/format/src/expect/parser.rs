@@ -108,12 +108,13 @@ pub(crate) fn parse_assertion(
     if scope != NodeScope::All && !parser.supports_node_scope(&assertion) {
         return parser.report_invalid(
             &(0..end),
-            "this assertion applies to the whole cluster; `node 3 outputs _ 2 times` counts the outputs of one node",
+            "this assertion applies to the whole cluster; `node 3 outputs _ 2 times` counts the \
+             outputs of one node",
         );
     }
     if matches!(scope, NodeScope::Most(_)) && parser.is_cross_node(&assertion) {
-        let label = "violations of this property cannot be attributed to a single node; list the nodes explicitly, as in `for \
-            nodes [0, 2..=5]: ..`";
+        let label = "violations of this property cannot be attributed to a single node; list the \
+            nodes explicitly, as in `for nodes [0, 2..=5]: ..`";
         return parser.report_invalid(&(0..end), label);
     }
     let text = content[..end].trim().to_owned();
@@ -210,7 +211,8 @@ pub(super) fn parse_node_list(
         let count = (last + 1).saturating_sub(next.max(first));
         if cx.asserted_nodes.get() + count > ASSERTED_NODES_MAX {
             let label = format!(
-                "`for nodes` lists cover more than {ASSERTED_NODES_MAX} nodes in total; omit the prefix to check all nodes"
+                "`for nodes` lists cover more than {ASSERTED_NODES_MAX} nodes in total; omit the \
+                 prefix to check all nodes"
             );
             return Err(Some((range, label)));
         }
@@ -231,8 +233,9 @@ fn parse_permille(percent: &str) -> Option<u32> {
     (1..=1_000).contains(&permille).then_some(permille)
 }
 
-pub(super) const SYNTAX_NOTE: &str = "expected `always P`, `eventually P within T`, `sometimes P`, `METRIC <= EXPR`, `METRIC after T <= EXPR`, \
-    `recovery(METRIC <= EXPR) <= T` or `node N outputs PATTERN`, optionally followed by `where EXPR`";
+pub(super) const SYNTAX_NOTE: &str = "expected `always P`, `eventually P within T`, `sometimes P`, \
+    `METRIC <= EXPR`, `METRIC after T <= EXPR`, `recovery(METRIC <= EXPR) <= T` or `node N outputs \
+    PATTERN`, optionally followed by `where EXPR`";
 
 /// A parser for one assertion.
 pub(super) struct AssertionParser<'a> {

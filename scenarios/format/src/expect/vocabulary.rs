@@ -97,7 +97,8 @@ impl<'p> AssertionVocabulary<'p> {
         }
         let edits = vec![(diagnostic.span.range(), "indications".to_owned())];
         diagnostic.help(
-            "this protocol has indications other than deliveries; use `indications` to count all of them",
+            "this protocol has indications other than deliveries; use `indications` to count all \
+             of them",
             edits,
         )
     }

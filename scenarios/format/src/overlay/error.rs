@@ -12,8 +12,8 @@ pub enum TopologyError {
     NoNodes,
     /// The graph would have more than [`LINKS_MAX`] links.
     #[error(
-        "about {links} links exceed the limit of {LINKS_MAX}; use fewer nodes, a lower degree, or the \
-            complete graph, which needs no memory"
+        "about {links} links exceed the limit of {LINKS_MAX}; use fewer nodes, a lower degree, or \
+         the complete graph, which needs no memory"
     )]
     TooManyLinks {
         /// Approximate number of links.
@@ -50,7 +50,8 @@ pub enum TopologyError {
     ZeroDegree,
     /// The degree sum of a regular graph, `degree × nodes`, is odd.
     #[error(
-        "a {degree}-regular graph of {nodes} nodes does not exist: degree × nodes must be even; try {} nodes",
+        "a {degree}-regular graph of {nodes} nodes does not exist: degree × nodes must be even; \
+         try {} nodes",
         .nodes + 1
     )]
     OddDegreeSum {
@@ -69,7 +70,8 @@ pub enum TopologyError {
     },
     /// The regular graph exists, but every attempt to generate it failed.
     #[error(
-        "failed to generate a {degree}-regular graph of {nodes} nodes in {attempts} attempts; try another seed"
+        "failed to generate a {degree}-regular graph of {nodes} nodes in {attempts} attempts; try \
+         another seed"
     )]
     AttemptsExhausted {
         /// The requested degree.

@@ -156,14 +156,14 @@ fn invalid_parameters_are_rejected_with_suggestions() {
         (
             TopologySpec::Hypercube,
             1 << 31,
-            "about 33285996544 links exceed the limit of 20000000; use fewer nodes, a lower degree, or the \
-                complete graph, which needs no memory",
+            "about 33285996544 links exceed the limit of 20000000; use fewer nodes, a lower \
+             degree, or the complete graph, which needs no memory",
         ),
         (
             TopologySpec::Line,
             20_000_002,
-            "about 20000001 links exceed the limit of 20000000; use fewer nodes, a lower degree, or the complete \
-                graph, which needs no memory",
+            "about 20000001 links exceed the limit of 20000000; use fewer nodes, a lower degree, \
+             or the complete graph, which needs no memory",
         ),
         (
             TopologySpec::Tree { arity: 0 },
@@ -203,8 +203,8 @@ fn invalid_parameters_are_rejected_with_suggestions() {
         (
             TopologySpec::ErdosRenyi { p: probability("0.5") },
             1_000_000,
-            "about 249999750000 links exceed the limit of 20000000; use fewer nodes, a lower degree, or the \
-                complete graph, which needs no memory",
+            "about 249999750000 links exceed the limit of 20000000; use fewer nodes, a lower \
+             degree, or the complete graph, which needs no memory",
         ),
     ] {
         assert_eq!(build_error(&shape, nodes), expected);
@@ -471,9 +471,10 @@ fn all_file_formats_produce_same_graph() {
     let ms = SimDuration::from_millis;
     let table = "source,target,latency_ms\n10,20,3\n20,30,12\n";
     let roads = "Oslo Bergen 3\nBergen Stavanger 12\n";
-    let dot = "strict graph g { // a line\n node [shape=box]; a -- b [latency=\"3ms\"]; b -- c [label=x, delay_ms=12] }";
-    let gml = "Creator \"x\" graph [ node [ id 1 label \"a\" ] node [ id 2 ] node [ id 3 ] \
-               edge [ source 1 target 2 value 3 ] edge [ source 2 target 3 value 12 graphics [ w 1 ] ] ]";
+    let dot = "strict graph g { // a line\n node [shape=box]; a -- b [latency=\"3ms\"]; b -- c \
+        [label=x, delay_ms=12] }";
+    let gml = "Creator \"x\" graph [ node [ id 1 label \"a\" ] node [ id 2 ] node [ id 3 ] edge [ \
+        source 1 target 2 value 3 ] edge [ source 2 target 3 value 12 graphics [ w 1 ] ] ]";
     for text in [table, roads, dot, gml] {
         let file = read_file(text, Some(3)).unwrap_or_else(|error| panic!("{error}: {text}"));
         let edges: Vec<_> = file.overlay.edges().map(|(a, b)| (a.0, b.0)).collect();
@@ -493,8 +494,13 @@ fn all_file_formats_produce_same_graph() {
 /// Returns a topology whose GraphML file has `body` as the content of its `<graph>` element.
 fn graphml(body: &str) -> TopologySpec {
     file(format!(
-        "<?xml version=\"1.0\"?>\n<graphml xmlns=\"http://graphml.graphdrawing.org/xmlns\">\n<key id=\"d0\" for=\"node\"/>\n\
-         <graph edgedefault=\"undirected\">\n{body}\n</graph>\n</graphml>\n"
+        "<?xml version=\"1.0\"?>\n\
+         <graphml xmlns=\"http://graphml.graphdrawing.org/xmlns\">\n\
+         <key id=\"d0\" for=\"node\"/>\n\
+         <graph edgedefault=\"undirected\">\n\
+         {body}\n\
+         </graph>\n\
+         </graphml>\n"
     ))
 }
 
@@ -504,8 +510,9 @@ fn graphml_is_read() {
         let overlay = build_ok(&graphml(body), 3, 0);
         overlay.edges().map(|(a, b)| (a.0, b.0)).collect()
     };
-    let by_number = "<node id=\"n2\"/><node id=\"n0\"/><node id=\"n1\"><data key=\"d0\">x</data></node>\n\
-                     <edge source=\"n2\" target=\"n1\"/><edge source=\"n1\" target=\"n2\"/>";
+    let by_number = "<node id=\"n2\"/><node id=\"n0\"/><node id=\"n1\"><data \
+        key=\"d0\">x</data></node>\n\
+        <edge source=\"n2\" target=\"n1\"/><edge source=\"n1\" target=\"n2\"/>";
     assert_eq!(edges(by_number), [(1, 2)]);
     let in_order =
         "<edge source=\"b\" target=\"a\"/><node id=\"c\"/><node id=\"a\"/><node id=\"b\"/>";
@@ -514,7 +521,8 @@ fn graphml_is_read() {
     for (body, expected) in [
         (
             "<node id=\"0\"/>".to_owned(),
-            "the file has 1 node, but `nodes` is 3: omit `nodes` to use the node count from the file",
+            "the file has 1 node, but `nodes` is 3: omit `nodes` to use the node count from the \
+             file",
         ),
         (format!("{three_nodes}<node id=\"1\"/>"), "line 6: duplicate node `1`"),
         (
@@ -655,8 +663,8 @@ fn dot_group_expansion_is_limited() {
     let group = |size| format!("{{{}}}", concat_fragments(size, |index| format!("n{index} ")));
     assert_eq!(
         file_error(&format!("graph {{\n{0} -- {0} }}", group(15_000))),
-        "line 2: edges between groups (here 15000 × 15000 nodes) expand to more than 1000000 edges; \
-         use smaller groups or list the edges individually"
+        "line 2: edges between groups (here 15000 × 15000 nodes) expand to more than 1000000 \
+         edges; use smaller groups or list the edges individually"
     );
     let statements = format!("{0} -- {0}\n", group(600)).repeat(3);
     assert!(
@@ -687,7 +695,8 @@ fn long_names_are_not_processed_once_per_edge() {
 
     let edges = "<edge source='a' target='b'><data key='k'>1</data></edge>".repeat(count);
     let graphml = format!(
-        "<graphml><key id='k' attr.name='weight{long_name}'/><graph><node id='a'/><node id='b'/>{edges}</graph></graphml>"
+        "<graphml><key id='k' attr.name='weight{long_name}'/><graph><node id='a'/><node \
+         id='b'/>{edges}</graph></graphml>"
     );
     assert_eq!(parse_edges(&graphml).0, [(0, 1)]);
 }
@@ -710,7 +719,8 @@ fn graphml_attributes_namespaces_and_entities_are_limited() {
     let elements = concat_fragments(50_000, |index| format!("<a xmlns:p{index} = \"u\">\n"));
     assert_eq!(
         file_error(&format!("<graphml>{elements}")),
-        "line 65: more than 64 namespace prefixes are declared; remove the unused `xmlns:` attributes"
+        "line 65: more than 64 namespace prefixes are declared; remove the unused `xmlns:` \
+         attributes"
     );
     let entities =
         "<!DOCTYPE graphml [<!ENTITY a 'aa'><!ENTITY b '&a;&a;'>]><graphml>&b;</graphml>";
@@ -730,7 +740,11 @@ fn every_format_reports_ignored_attributes() {
     ] {
         let notes = super::read_file(text, None).expect("the graph should be valid").notes;
         assert!(
-            matches!(&notes[..], [note] if note.starts_with("ignored attributes: `bandwidth`, `loss`;")),
+            matches!(
+                &notes[..],
+                [note]
+                    if note.starts_with("ignored attributes: `bandwidth`, `loss`;")
+            ),
             "{text}: {notes:?}"
         );
     }

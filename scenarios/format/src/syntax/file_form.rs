@@ -70,7 +70,8 @@ fn read(field: FieldContext<'_, '_>, source_path: String) -> Option<LoadedFile> 
         && field.parent.cx.directory().join(BUNDLE_MANIFEST).exists();
     let text = if sources.readable_files.as_ref().is_some_and(|it| !it.contains(&path)) {
         Err(io::Error::other(
-            "the playground reads only built-in files, and those that the scenario of `view --live` names on disk",
+            "the playground reads only built-in files, and those that the scenario of `view \
+             --live` names on disk",
         ))
     } else if escapes_bundle {
         Err(io::Error::other("a scenario from a bundle can read only the files in that bundle"))

@@ -24,7 +24,8 @@ pub(crate) fn json(hint: TypeHint) -> Leaf<Value> {
         {
             let title = format!("`{}` could be a string or an expression", field.name);
             let note = format!(
-                "give the method's parameter a type hint: `{0}: int` or `{0}: float` for an expression, or `{0}: str`",
+                "give the method's parameter a type hint: `{0}: int` or `{0}: float` for an \
+                 expression, or `{0}: str`",
                 field.name
             );
             field.report(

@@ -15,8 +15,8 @@ use super::source_span::SourceSpan;
 /// Parses and resolves the parameters. Call this before parsing any expression.
 pub(crate) fn parse_params(f: &mut Fields<'_>) -> Vec<(String, String)> {
     let notation = FieldType::required("map of numbers, strings or booleans").or("{}");
-    let doc = "Named values that can be overridden or swept: numbers, durations, sizes, rates, names or files. Any other \
-        string is an expression over the other parameters.";
+    let doc = "Named values that can be overridden or swept: numbers, durations, sizes, rates, \
+        names or files. Any other string is an expression over the other parameters.";
     let node = f.take("params", notation, doc);
     let raw_params = collect_raw_params(f, node);
     f.cx.resolve_params(raw_params);
@@ -155,7 +155,8 @@ impl Context<'_> {
                         sanitize_input(&name)
                     );
                     let note = format!(
-                        "a parameter has one value; `stormglass sweep FILE -s {}=4,8,16` runs several",
+                        "a parameter has one value; `stormglass sweep FILE -s {}=4,8,16` runs \
+                         several",
                         sanitize_input(&name)
                     );
                     self.report(

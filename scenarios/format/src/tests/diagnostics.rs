@@ -26,11 +26,14 @@ fn all_errors_are_reported_together() {
             "test.ron:4:34: error[S103]: missing field `max`",
             "test.ron:4:66: error[S105]: `duplicate` is out of range",
             "test.ron:5:26: error[S120]: node 12 does not exist",
-            "test.ron:5:34: error[S110]: duration is missing a unit (add one of the units ns, us, ms, s, min, h)",
+            "test.ron:5:34: error[S110]: duration is missing a unit (add one of the units ns, us, \
+             ms, s, min, h)",
             "test.ron:5:38: error[S103]: missing field `node`",
-            "test.ron:5:38: error[S103]: `Crash` requires a trigger (add a time such as `at: \"0s\"`, or an event in `when`)",
+            "test.ron:5:38: error[S103]: `Crash` requires a trigger (add a time such as `at: \
+             \"0s\"`, or an event in `when`)",
             "test.ron:5:47: error[S102]: unknown fault `Krash` (did you mean `Crash`?)",
-            "test.ron:5:47: error[S103]: `Crash` requires a trigger (add a time such as `at: \"0s\"`, or an event in `when`)",
+            "test.ron:5:47: error[S103]: `Crash` requires a trigger (add a time such as `at: \
+             \"0s\"`, or an event in `when`)",
             "test.ron:6:16: error[S111]: unknown time unit",
             "test.ron:6:37: error[S102]: unknown trace `Ful` (did you mean `Full`?)",
             "test.ron:7:30: error[S105]: `nodes` is out of range",
@@ -58,7 +61,8 @@ fn a_syntax_error_is_reported_at_its_cause() {
         ),
         (
             "(a: [node: 0, 3])",
-            "1:6: error[S003]: list items cannot be named (enclose fields in parentheses, even inside a list: `[(at: ..)]`)",
+            "1:6: error[S003]: list items cannot be named (enclose fields in parentheses, even \
+             inside a list: `[(at: ..)]`)",
         ),
         (
             "(a: [1 /* x */\n 2])",
@@ -66,11 +70,13 @@ fn a_syntax_error_is_reported_at_its_cause() {
         ),
         (
             "Scenario { name: \"a\" }",
-            "1:10: error[S002]: fields must be enclosed in parentheses (RON uses `( )` for fields and `{ }` for maps with quoted keys)",
+            "1:10: error[S002]: fields must be enclosed in parentheses (RON uses `( )` for fields \
+             and `{ }` for maps with quoted keys)",
         ),
         (
             "(a: Eager { b: 1 })",
-            "1:11: error[S002]: fields must be enclosed in parentheses (RON uses `( )` for fields and `{ }` for maps with quoted keys)",
+            "1:11: error[S002]: fields must be enclosed in parentheses (RON uses `( )` for fields \
+             and `{ }` for maps with quoted keys)",
         ),
         ("(a: [1, 2)", "1:10: error[S003]: mismatched brackets: `[` is closed by `)`"),
         ("(a: [1, 2]", "1:1: error[S003]: unclosed `(`"),
@@ -122,7 +128,8 @@ fn suggests_fixes_for_syntax_from_other_languages() {
         ),
         (
             "(\"a\": 1)",
-            "1:2: error[S003]: field names must not be quoted (structs use parentheses and unquoted names; maps use braces and quoted keys)",
+            "1:2: error[S003]: field names must not be quoted (structs use parentheses and \
+             unquoted names; maps use braces and quoted keys)",
         ),
         ("# hello\n(a: 1)", "1:1: error[S003]: invalid RON syntax (write it like this)"),
         ("(a = 1)", "1:4: error[S003]: missing colon after the field name (write `name: value`)"),
@@ -177,8 +184,8 @@ note: variants of this scenario: no-relay"
             "--set:1:6: error[S101]: `seed` has no field `x`",
             "--set:1:7: error[S003]: unclosed `[`",
             "--set:1:1: error[S003]: expected PATH=VALUE",
-            "--expect:1:1: error[S131]: `agreement` cannot be used with `always`: RB4 is a liveness property \
-                (write `eventually agreement within 1s`)",
+            "--expect:1:1: error[S131]: `agreement` cannot be used with `always`: RB4 is a \
+             liveness property (write `eventually agreement within 1s`)",
         ]
     );
 }
@@ -191,12 +198,14 @@ fn assertion_errors_point_inside_the_string() {
         ("eventually agreement", "21: error[S132]"),
         (
             "eventually no_creation within 1s",
-            "1: error[S131]: `no_creation` cannot be used with `eventually`: RB3 is a safety property (write `always no_creation`)",
+            "1: error[S131]: `no_creation` cannot be used with `eventually`: RB3 is a safety \
+             property (write `always no_creation`)",
         ),
         ("agreement", "1: error[S132]"),
         (
             "delivery_rate >= 0.999",
-            "1: error[S130]: `delivery_rate` is not a metric, property or parameter (did you mean `delivery_ratio`?)",
+            "1: error[S130]: `delivery_rate` is not a metric, property or parameter (did you mean \
+             `delivery_ratio`?)",
         ),
         ("messages =< 3", "10: error[S112]"),
         ("p100(messages) < 3", "1: error[S132]"),
@@ -247,7 +256,8 @@ error[S120]: node 64 does not exist
 
 #[test]
 fn misspelled_field_error_matches_documentation() {
-    let text = "(\n    name: \"gossip\", nodes: 3, protocol: PushGossip,\n    network: (latency: Fixed(\"10ms\"), los: 0.1),\n)";
+    let text = "(\n    name: \"gossip\", nodes: 3, protocol: PushGossip,\n    network: (latency: \
+        Fixed(\"10ms\"), los: 0.1),\n)";
     assert_eq!(
         Fixture::new(text).rendered_diagnostics(),
         "\
@@ -279,13 +289,16 @@ fn error_on_long_line_keeps_its_column() {
 #[test]
 fn warns_about_events_after_stop_time() {
     let text = scenario_with(
-        "faults: [Crash(node: 0, at: \"50s\")],\n    workload: [(at: \"1min\", node: 0, do: Multicast(\"x\"))],\n    stop: (at: \"10s\"),",
+        "faults: [Crash(node: 0, at: \"50s\")],\n    workload: [(at: \"1min\", node: 0, do: \
+         Multicast(\"x\"))],\n    stop: (at: \"10s\"),",
     );
     assert_eq!(
         Fixture::new(&text).short_diagnostics(),
         [
-            "test.ron:3:14: warning[W201]: this fault never fires: crash at 50s, but the run stops at 10s (line 5)",
-            "test.ron:4:16: warning[W201]: this workload entry never runs: it starts at 1min, but the run stops at 10s (line 5)",
+            "test.ron:3:14: warning[W201]: this fault never fires: crash at 50s, but the run stops \
+             at 10s (line 5)",
+            "test.ron:4:16: warning[W201]: this workload entry never runs: it starts at 1min, but \
+             the run stops at 10s (line 5)",
         ]
     );
     assert!(Fixture::new(&text).read().scenario.is_some());
@@ -297,8 +310,9 @@ fn json_output_has_one_object_per_diagnostic() {
     let diagnostics = fixture.read().diagnostics;
     assert_eq!(
         render_diagnostic_json(&fixture.sources, &diagnostics[0]),
-        "{\"file\":\"test.ron\",\"line\":1,\"column\":52,\"severity\":\"error\",\"code\":\"S104\",\
-         \"message\":\"`trace` must be a name, not a string\",\"label\":\"found a string\",\"help\":\"remove the quotes\",\"notes\":[]}"
+        "{\"file\":\"test.ron\",\"line\":1,\"column\":52,\"severity\":\"error\",\"code\":\"S104\",\"message\":\"`trace` \
+         must be a name, not a string\",\"label\":\"found a string\",\"help\":\"remove the \
+         quotes\",\"notes\":[]}"
     );
 }
 
@@ -334,7 +348,8 @@ fn rejects_invalid_faults() {
         ("Partition(groups: [[0, 1], 1..=3], at: \"1s\")", "error[S106]: node 1 is in two groups"),
         (
             "Partition(groups: [All], at: \"1s\")",
-            "error[S103]: `Partition` requires at least two groups (list both sides, as in `groups: [[0, 1], [2, 3, 4]]`)",
+            "error[S103]: `Partition` requires at least two groups (list both sides, as in \
+             `groups: [[0, 1], [2, 3, 4]]`)",
         ),
         (
             "Isolate(node: 0, at: \"1s\", until: \"2s\", for: \"1s\")",
@@ -342,21 +357,23 @@ fn rejects_invalid_faults() {
         ),
         (
             "OneWay(from: 0, to: 1)",
-            "error[S103]: `OneWay` requires a trigger (add a time such as `at: \"0s\"`, or an event in `when`)",
+            "error[S103]: `OneWay` requires a trigger (add a time such as `at: \"0s\"`, or an \
+             event in `when`)",
         ),
         (
             "MajorityRing(when: AfterSends(3))",
-            "error[S102]: `AfterSends` counts the events of one node, but this fault requires a cluster-wide trigger",
+            "error[S102]: `AfterSends` counts the events of one node, but this fault requires a \
+             cluster-wide trigger",
         ),
         (
             "Crash(node: 0, when: AfterSends(3), until: \"2s\")",
-            "error[S106]: `until` is an absolute time, but the start time of this fault is unknown (use `for`, or \
-                `count` for a fault that repeats)",
+            "error[S106]: `until` is an absolute time, but the start time of this fault is unknown \
+             (use `for`, or `count` for a fault that repeats)",
         ),
         (
             "Crash(node: 0, at: \"2s\", disk: Lost)",
-            "error[S103]: `disk` has no effect because this node never restarts (add `for: \"1s\"` to restart the \
-                node 1s after the crash)",
+            "error[S103]: `disk` has no effect because this node never restarts (add `for: \"1s\"` \
+             to restart the node 1s after the crash)",
         ),
         (
             "Crash(node: 0, at: \"2s\", until: \"2s\")",
@@ -377,25 +394,29 @@ fn rejects_invalid_faults() {
         ("Pause(node: 0, at: \"1s\", for: \"0s\")", "error[S105]: `for` must be greater than zero"),
         (
             "Pause(node: 0, at: \"-1s\", for: \"1s\")",
-            "error[S111]: this duration cannot have a sign (write a time from the start of the run, or a length)",
+            "error[S111]: this duration cannot have a sign (write a time from the start of the \
+             run, or a length)",
         ),
         (
             "Crash(node: 0, when: Mark(\"delivered_via_rela\"))",
-            "error[S130]: the protocol has no mark `delivered_via_rela` (did you mean `delivered_via_relay`?)",
+            "error[S130]: the protocol has no mark `delivered_via_rela` (did you mean \
+             `delivered_via_relay`?)",
         ),
         (
             "Omission(node: 0)",
-            "error[S103]: this `Omission` never drops a message (set `send` or `receive` to a probability greater than zero)",
+            "error[S103]: this `Omission` never drops a message (set `send` or `receive` to a \
+             probability greater than zero)",
         ),
         (
             "Byzantine(node: 0, behavior: [])",
-            "error[S103]: `Byzantine` requires at least one behavior (add a behavior, such as `behavior: [Silent()]`)",
+            "error[S103]: `Byzantine` requires at least one behavior (add a behavior, such as \
+             `behavior: [Silent()]`)",
         ),
         ("Byzantine(node: 0)", "error[S103]: missing field `behavior`"),
         (
             "Byzantine(node: 0, behavior: [Equivocate(values: [\"a\"])])",
-            "error[S105]: `values` must be empty or contain two strings (write `values: [\"a\", \"b\"]` to replace \
-                `a` with `b` for some receivers)",
+            "error[S105]: `values` must be empty or contain two strings (write `values: [\"a\", \
+             \"b\"]` to replace `a` with `b` for some receivers)",
         ),
         ("Byzantine(node: 0, behavior: [Forge(sender: 5)])", "error[S120]: node 5 does not exist"),
         ("Drift(node: 0, ppm: -1_000_000)", "error[S105]: `ppm` is out of range"),
@@ -414,7 +435,8 @@ fn rejects_invalid_faults() {
         ("SlowDisk(node: 0, latency: Empirical([]))", "error[S105]: invalid delay distribution"),
         (
             "FullDisk(node: 0, capacity: 4096)",
-            "error[S113]: `capacity` must be a size with a unit (for example, \"512MiB\" (units: B, kB, MB, GB, KiB, MiB, GiB, TiB))",
+            "error[S113]: `capacity` must be a size with a unit (for example, \"512MiB\" (units: \
+             B, kB, MB, GB, KiB, MiB, GiB, TiB))",
         ),
         (
             "Partition(groups: [0, 1], at: \"1s\", for: \"1s\", every: \"1s\")",
@@ -430,7 +452,8 @@ fn rejects_invalid_workload_entries() {
     for (schedule, message) in [
         (
             "",
-            "error[S103]: a workload entry requires `at`, `every`, `rate` or `clients` (add `at: \"1ms\"`, or `every: \"20ms\", until: \"4s\"`)",
+            "error[S103]: a workload entry requires `at`, `every`, `rate` or `clients` (add `at: \
+             \"1ms\"`, or `every: \"20ms\", until: \"4s\"`)",
         ),
         ("at: \"1ms\", every: Fixed(\"1ms\"),", "error[S103]: `until` is missing"),
         ("at: \"1ms\", count: 3,", "error[S106]: `count` requires `every`, `rate` or `clients`"),
@@ -486,15 +509,18 @@ fn rejects_invalid_networks() {
         ),
         (
             "network: (bandwidth: \"10 parsecs\"),",
-            "error[S113]: `bandwidth` must be a rate with a unit (for example, \"10Mbit/s\" or \"125kB/s\")",
+            "error[S113]: `bandwidth` must be a rate with a unit (for example, \"10Mbit/s\" or \
+             \"125kB/s\")",
         ),
         (
             "network: (bandwidth: 10),",
-            "error[S113]: `bandwidth` must be a rate with a unit (for example, \"10Mbit/s\" or \"125kB/s\")",
+            "error[S113]: `bandwidth` must be a rate with a unit (for example, \"10Mbit/s\" or \
+             \"125kB/s\")",
         ),
         (
             "network: (queue: \"1KiB\"),",
-            "error[S103]: `queue` has no effect without `bandwidth` (add a limit such as `bandwidth: \"10Mbit/s\"`)",
+            "error[S103]: `queue` has no effect without `bandwidth` (add a limit such as \
+             `bandwidth: \"10Mbit/s\"`)",
         ),
         (
             "network: (regions: (matrix: \"nowhere.csv\")),",
@@ -502,19 +528,19 @@ fn rejects_invalid_networks() {
         ),
         (
             "network: (late: [\"0->1 Data\"]),",
-            "error[S105]: `0->1 Data` is not a valid message delay (for example, \"0->2 Vote #1 by 200ms\" delays \
-                the first Vote from node 0 to node 2 by 200ms)",
+            "error[S105]: `0->1 Data` is not a valid message delay (for example, \"0->2 Vote #1 by \
+             200ms\" delays the first Vote from node 0 to node 2 by 200ms)",
         ),
         ("network: (late: [\"0->64 Data #1 by 5ms\"]),", "error[S120]: node 64 does not exist"),
         (
             "network: (deliver: [\"0->1 Data #1\"], late: [\"0->1 Data #1 by 5ms\"]),",
-            "error[S103]: `late` has no effect when `deliver` is set (put the delivery times in `deliver`, as in \
-                \"0->2 Vote #1 at 5ms\")",
+            "error[S103]: `late` has no effect when `deliver` is set (put the delivery times in \
+             `deliver`, as in \"0->2 Vote #1 at 5ms\")",
         ),
         (
             "network: (between: [(from: 0, to: 1)]),",
-            "error[S103]: this `between` entry overrides nothing (add one of `latency`, `loss`, `duplicate`, \
-                `corrupt`, `fifo`, `bandwidth`, `queue`)",
+            "error[S103]: this `between` entry overrides nothing (add one of `latency`, `loss`, \
+             `duplicate`, `corrupt`, `fifo`, `bandwidth`, `queue`)",
         ),
         (
             "network: (loss: GilbertEliott(to_bad: 0.1, to_good: 0.5)),",
@@ -522,14 +548,15 @@ fn rejects_invalid_networks() {
         ),
         (
             "links: Assumed(Reliable), network: (between: [(from: 0, to: All, loss: 0.1)]),",
-            "error[S121]: Assumed(Reliable) is incompatible with `loss: 0.1` (remove `loss`, or write `links: \
-                Reliable` to simulate the link layer, or `links: Weaker(FairLoss)` to see which properties fail)",
+            "error[S121]: Assumed(Reliable) is incompatible with `loss: 0.1` (remove `loss`, or \
+             write `links: Reliable` to simulate the link layer, or `links: Weaker(FairLoss)` to \
+             see which properties fail)",
         ),
         (
             "links: Stubborn,",
-            "error[S121]: `EagerMulticast` requires Reliable links, but Stubborn links deliver duplicates (use \
-                `Reliable` to simulate such links, `Assumed(Reliable)` to assume them, or `Weaker(Stubborn(every: \
-                \"100ms\"))` to allow weaker links)",
+            "error[S121]: `EagerMulticast` requires Reliable links, but Stubborn links deliver \
+             duplicates (use `Reliable` to simulate such links, `Assumed(Reliable)` to assume \
+             them, or `Weaker(Stubborn(every: \"100ms\"))` to allow weaker links)",
         ),
         ("links: Reliable(attempts: 0),", "error[S105]: `attempts` is out of range"),
         (
@@ -538,13 +565,15 @@ fn rejects_invalid_networks() {
         ),
         (
             "topology: RandomRegular(degree: 3),",
-            "error[S107]: a 3-regular graph of 5 nodes does not exist: degree × nodes must be even; try 6 nodes",
+            "error[S107]: a 3-regular graph of 5 nodes does not exist: degree × nodes must be \
+             even; try 6 nodes",
         ),
         ("topology: Hypercube,", "error[S107]: a hypercube needs 2^k nodes, found 5; use 4 or 8"),
         ("topology: Star(center: 5),", "error[S120]: node 5 does not exist"),
         (
             "topology: SmallWorld(k: 3),",
-            "error[S107]: a small-world graph needs an even k (k/2 neighbors on each side), found 3; try 4",
+            "error[S107]: a small-world graph needs an even k (k/2 neighbors on each side), found \
+             3; try 4",
         ),
         ("topology: Start,", "error[S102]: unknown topology `Start` (did you mean `Star`?)"),
         (
@@ -559,7 +588,8 @@ fn rejects_invalid_networks() {
 
 #[test]
 fn overlapping_groups_are_both_shown() {
-    let text = "(\n    name: \"a\", nodes: 5, protocol: PushGossip,\n    faults: [Partition(groups: [First(2), [1, 4]], at: \"1s\")],\n)";
+    let text = "(\n    name: \"a\", nodes: 5, protocol: PushGossip,\n    faults: \
+        [Partition(groups: [First(2), [1, 4]], at: \"1s\")],\n)";
     assert_eq!(
         Fixture::new(text).rendered_diagnostics(),
         "\

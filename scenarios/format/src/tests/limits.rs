@@ -26,7 +26,8 @@ fn ranges_inside_node_lists_are_limited() {
 fn repeating_faults_are_counted_without_expansion_or_overflow() {
     let churn = |node, every| {
         format!(
-            "Churn(node: {node}, session_length: Fixed(\"{every}\"), downtime: Fixed(\"{every}\")),"
+            "Churn(node: {node}, session_length: Fixed(\"{every}\"), downtime: \
+             Fixed(\"{every}\")),"
         )
     };
     let faults = churn("0", "1000s") + &churn("First(4000000000)", "1ns");

@@ -143,7 +143,8 @@ fn assert_edge_cases_are_handled(stride: usize) {
         "(latency: Fixed(\"1s\"))",
         "(loss: 0.1, loss: 0.2)",
         "(at: 3, when: 4, events: 5, memory: 6)",
-        "[\"always\", \"\", \"always always always\", \"where\", \"where where\", \"messages <= where\"]",
+        "[\"always\", \"\", \"always always always\", \"where\", \"where where\", \"messages <= \
+         where\"]",
         "{\"a b\": 1, \"min\": 2, \"x\": [1]}",
         "{\"v\": 3, \"w\": {}, \"x\": (name: \"y\"), \"../z\": ()}",
         "Multicast(\"x\")",
@@ -170,7 +171,8 @@ fn assert_edge_cases_are_handled(stride: usize) {
         "[Partition(groups: [All, Random(fraction: 1)], flap: 3)]",
         "[Byzantine(behavior: [Silent, Equivocate, Forge, Flood(copies: 1), 3])]",
         "[Drift(ppm: 1e99), Drift(within: -1), Drift(node: 0, ppm: \"n\")]",
-        "[Skew(node: 0, by: \"-\"), Step(node: 0, by: \"+-1s\"), Skew(node: 0, by: \"-18446744073709551615ns\")]",
+        "[Skew(node: 0, by: \"-\"), Step(node: 0, by: \"+-1s\"), Skew(node: 0, by: \
+         \"-18446744073709551615ns\")]",
         "[Pause(node: 0, when: Mark()), Pause(node: 0, when: AfterRecv(3, \"x\"))]",
         "[Bridge(node: All), MajorityRing, Isolate]",
     ];
@@ -201,19 +203,23 @@ fn assert_edge_cases_are_handled(stride: usize) {
                 "(name: \"a\", nodes: 5, protocol: EagerMulticast, {field}: {value})"
             ));
             assert_robust(&format!(
-                "(name: \"a\", nodes: 5, protocol: PushGossip, variants: {{\"v\": ({field}: {value})}})"
+                "(name: \"a\", nodes: 5, protocol: PushGossip, variants: {{\"v\": ({field}: \
+                 {value})}})"
             ));
         }
     }
     for value in values.into_iter().step_by(stride) {
         assert_robust(&format!(
-            "(name: \"a\", nodes: {value}, protocol: PushGossip, network: (latency: {value}, loss: {value}))"
+            "(name: \"a\", nodes: {value}, protocol: PushGossip, network: (latency: {value}, loss: \
+             {value}))"
         ));
         assert_robust(&format!(
-            "(name: \"a\", nodes: 5, protocol: PushGossip, faults: [Crash(node: {value}, at: {value})])"
+            "(name: \"a\", nodes: 5, protocol: PushGossip, faults: [Crash(node: {value}, at: \
+             {value})])"
         ));
         assert_robust(&format!(
-            "(name: \"a\", nodes: 5, protocol: PushGossip(fanout: {value}), workload: [(at: {value}, node: {value}, do: {value})])"
+            "(name: \"a\", nodes: 5, protocol: PushGossip(fanout: {value}), workload: [(at: \
+             {value}, node: {value}, do: {value})])"
         ));
         for path in [
             "nodes",
@@ -274,7 +280,8 @@ fn assert_nesting_and_length_are_limited(size: usize) {
         "(name: \"{long_word}\", nodes: 3, protocol: {long_word}, {long_word}: 1)"
     ));
     assert_robust(&format!(
-        "(name: \"a\", nodes: \"{long_word} + 1\", protocol: PushGossip, expect: [\"always {long_word}\"])"
+        "(name: \"a\", nodes: \"{long_word} + 1\", protocol: PushGossip, expect: [\"always \
+         {long_word}\"])"
     ));
     assert_robust(&format!(
         "(name: \"a\", nodes: 5, protocol: PushGossip, faults: [{}])",

@@ -176,8 +176,9 @@ pub(super) fn comparable_text(scenario: &Scenario) -> String {
         .map(|assertion| (&assertion.text, &assertion.kind, &assertion.condition))
         .collect();
     format!(
-        "{name} {description} {seed} {params:?} {nodes} {topology} {routing:?} {default_channel:?} {between:?} {timing:?} \
-         {protocol:?} {links:?} {stop:?} {trace:?} {entries:?} {faults:?} {expect:?}"
+        "{name} {description} {seed} {params:?} {nodes} {topology} {routing:?} {default_channel:?} \
+         {between:?} {timing:?} {protocol:?} {links:?} {stop:?} {trace:?} {entries:?} {faults:?} \
+         {expect:?}"
     )
 }
 

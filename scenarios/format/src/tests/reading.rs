@@ -63,7 +63,8 @@ fn a_variant_overrides_whole_fields_and_merges_parameters() {
     assert_eq!(result.variants[0].expect_violation, ["agreement"]);
 
     let text = scenario_with(
-        "params: {\"a\": 1, \"b\": \"2 * a\"}, stop: (at: \"9s\"), variants: {\"v\": (params: {\"a\": 7}, stop: (events: 5))},",
+        "params: {\"a\": 1, \"b\": \"2 * a\"}, stop: (at: \"9s\"), variants: {\"v\": (params: \
+         {\"a\": 7}, stop: (events: 5))},",
     );
     let scenario = Fixture::new(&text).variant("v").scenario();
     assert_eq!(
@@ -252,7 +253,8 @@ fn workload_repeats_at_fixed_or_random_intervals() {
     let text = r#"(at: "1s", every: Exponential(mean: "5ms", min: "0s"), count: 1000000, node: 0, do: Multicast("x"))"#;
     assert_eq!(random.text, text);
     let set = scenario_with(
-        "workload: [(every: Pareto(scale: \"1ms\", shape: 2), until: \"1s\", node: 0, do: Multicast(\"x\"))],",
+        "workload: [(every: Pareto(scale: \"1ms\", shape: 2), until: \"1s\", node: 0, do: \
+         Multicast(\"x\"))],",
     );
     let fixture =
         Fixture::new(&set).set("workload.0.every.scale=\"7ms\"").set("workload.0.count=3");
@@ -314,7 +316,8 @@ fn ignores_attributes_bom_and_crlf() {
 #[test]
 fn removing_a_fault_preserves_other_indexes() {
     let text = scenario_with(
-        "faults: [Crash(node: 0, at: \"1ms\"), Crash(node: 1, at: \"2ms\"), Crash(node: 2, at: \"3ms\")], stop: (at: \"9s\"),",
+        "faults: [Crash(node: 0, at: \"1ms\"), Crash(node: 1, at: \"2ms\"), Crash(node: 2, at: \
+         \"3ms\")], stop: (at: \"9s\"),",
     );
     let scenario = Fixture::new(&text)
         .set("faults[2].node=1")

@@ -113,7 +113,8 @@ fn rejects_invalid_sweeps() {
     for (sweep, expected) in [
         (
             "vary: { \"n\": 0..3 }",
-            "S105]: a range must use `..=` (write `0..=2`, which excludes 3, or `0..=3` to include it)",
+            "S105]: a range must use `..=` (write `0..=2`, which excludes 3, or `0..=3` to include \
+             it)",
         ),
         ("vary: { \"n\": [4, 8, 16..=1] }", "S140]: this range is empty"),
         ("vary: { \"n\": [4, 8..=16] }", "S140]: a progression requires three terms"),
@@ -248,8 +249,9 @@ fn where_condition_filters_points_before_they_are_read() {
 /// Any corruption of a valid sweep yields a scenario or diagnostics, and never a panic.
 #[test]
 fn corrupted_sweep_never_panics() {
-    let valid = "vary: { \"n\": [4, 8, 16..=64], \"k\": Log(1, 9, 3), \"mode\": [\"ring\"] }, zip: [\"n\"], where: \"k < n\", seeds: 1..=3, \
-                 expect: [\"exponent(messages, n) in 1.9..=2.1 where k > 1\", \"p05(p99(delivery_latency)) <= 5ms\"]";
+    let valid = "vary: { \"n\": [4, 8, 16..=64], \"k\": Log(1, 9, 3), \"mode\": [\"ring\"] }, zip: \
+        [\"n\"], where: \"k < n\", seeds: 1..=3, expect: [\"exponent(messages, n) in 1.9..=2.1 \
+        where k > 1\", \"p05(p99(delivery_latency)) <= 5ms\"]";
     assert_eq!(Fixture::new(&with_sweep(valid)).short_diagnostics(), Vec::<String>::new());
     let check = |sweep: &str| {
         let result = Fixture::new(&with_sweep(sweep)).read();

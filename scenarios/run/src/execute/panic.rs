@@ -135,7 +135,8 @@ pub(super) fn check_declarations(
     let mut recorded = outcome.marks.iter();
     if let Some((name, mark)) = recorded.find(|(name, _)| !marks.contains(name)) {
         let message = format!(
-            "the protocol emitted the mark `{name}`, which is not declared in the `#[marks(..)]` of its settings"
+            "the protocol emitted the mark `{name}`, which is not declared in the `#[marks(..)]` \
+             of its settings"
         );
         return Some(ProtocolPanic::new(mark.first, message));
     }

@@ -219,7 +219,10 @@ fn keep_only(setup: &mut Setup, causes: &[Cause]) {
 /// Returns whether a fault is the second half of a cycle of churn, which must not be separated from the first half.
 pub(crate) fn is_rejoin(faults: &[Fault], index: usize) -> bool {
     matches!(&faults[..=index], [.., leave, join]
-        if leave.number == join.number && matches!((&leave.action, &join.action), (Action::Leave(_), Action::Join(_))))
+    if leave.number == join.number && matches!(
+        (&leave.action, &join.action),
+        (Action::Leave(_), Action::Join(_))
+    ))
 }
 
 /// A filter that allows only the message faults in a set of causes.

@@ -189,7 +189,12 @@ pub(crate) fn verdict(scenario: &Scenario, results: &[AssertionResult]) -> Verdi
 fn has_blocked_forgery(scenario: &Scenario, outcome: &SimOutcome) -> bool {
     let is_forge = |behavior: &BehaviorSpec| matches!(behavior, BehaviorSpec::Forge { .. });
     // Links that verify a MAC do not report to the engine. A fault that only forges has then forged if it has fired.
-    let only_forges = |fault: &FaultSpec| matches!(&fault.kind, FaultKind::Byzantine { behavior, .. } if behavior.iter().all(is_forge));
+    let only_forges = |fault: &FaultSpec| {
+        matches!(
+            &fault.kind,
+            FaultKind::Byzantine { behavior, .. } if behavior.iter().all(is_forge)
+        )
+    };
     let mut faults = scenario.faults.iter().zip(&outcome.faults);
     let has_forged = faults.any(|(fault, count)| count.fired > 0 && only_forges(fault));
     outcome.counters.forgeries_rejected > 0 || has_forged && scenario.links.is_authenticated()
@@ -254,7 +259,8 @@ fn check_property(
                     format!("violated at {} (event {})", format_instant(moment.at), moment.event)
                 }
                 (None, StopReason::Quiescent) if !violation.is_late => format!(
-                    "violated: still pending when the system went idle at {} (triggered by event {})",
+                    "violated: still pending when the system went idle at {} (triggered by event \
+                     {})",
                     format_instant(outcome.end_time),
                     violation.since.event
                 ),

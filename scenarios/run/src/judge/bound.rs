@@ -160,7 +160,8 @@ impl Bound<'_> {
             };
             if let Some((since, end)) = result.slowest.take_if(|it| it.1.event > outcome.events) {
                 result.explanation.push(ExplanationStep::note(format!(
-                    "the slowest sample lasted from {} to {}, which is after `stop.at`; raise it to see the events",
+                    "the slowest sample lasted from {} to {}, which is after `stop.at`; raise it \
+                     to see the events",
                     format_instant(since),
                     format_instant(end.at)
                 )));

@@ -253,7 +253,12 @@ pub(super) fn faulty_nodes(scenario: &Scenario, outcome: &SimOutcome) -> BTreeSe
         plan_faults(scenario).list.into_iter().filter(fired).collect();
     // A node with a scheduled restart is not faulty, even if the run ends before the restart.
     let restarts = |node: &NodeId| {
-        let crashes = |fault: &&sim::Fault| matches!(fault.action, Action::Crash { node: it, .. } if it == *node);
+        let crashes = |fault: &&sim::Fault| {
+            matches!(
+                fault.action,
+                Action::Crash { node: it, .. } if it == *node
+            )
+        };
         let mut crashes = fired_faults.iter().filter(crashes).peekable();
         crashes.peek().is_some()
             && crashes.all(|fault| fault.duration != sim::FaultDuration::Forever)

@@ -50,12 +50,31 @@ pub fn run_to_json(
     let faults: Vec<Value> = run
         .faults
         .iter()
-        .map(|fault| json!({ "id": fault.id, "description": fault.description, "fired": fault.fired, "why_never_fired": fault.why_never_fired, "outside_model": fault.outside_model, "line": fault.span.and_then(|span| sources.line(span)) }))
+        .map(|fault| {
+            json!({
+                "id": fault.id,
+                "description": fault.description,
+                "fired": fault.fired,
+                "why_never_fired": fault.why_never_fired,
+                "outside_model": fault.outside_model,
+                "line": fault.span.and_then(|span| sources.line(span)),
+            })
+        })
         .collect();
     let marks: Map<String, Value> = run
         .marks
         .iter()
-        .map(|(name, mark)| ((*name).to_owned(), json!({ "count": mark.count, "first_event": mark.first.event, "first_ns": mark.first.at.as_nanos(), "first_node": mark.node.0 })))
+        .map(|(name, mark)| {
+            (
+                (*name).to_owned(),
+                json!({
+                    "count": mark.count,
+                    "first_event": mark.first.event,
+                    "first_ns": mark.first.at.as_nanos(),
+                    "first_node": mark.node.0,
+                }),
+            )
+        })
         .collect();
     let mut document = json!({
         "scenario": name,
@@ -78,12 +97,20 @@ pub fn run_to_json(
         "reproduce": reproduce_command,
     });
     if let Some(client) = run.blocked_client {
-        document["blocked_client"] = json!({ "node": client.node.0, "since_ns": client.since.as_nanos(), "duration_ns": client.duration.as_nanos() });
+        document["blocked_client"] = json!({
+            "node": client.node.0,
+            "since_ns": client.since.as_nanos(),
+            "duration_ns": client.duration.as_nanos(),
+        });
     }
     if let Some(panicked) = &run.panicked {
         let explanation: Vec<Value> =
             panicked.explanation.iter().map(|item| reason_to_json(sources, item)).collect();
-        document["panic"] = json!({ "message": panicked.message, "location": panicked.location, "explanation": explanation });
+        document["panic"] = json!({
+            "message": panicked.message,
+            "location": panicked.location,
+            "explanation": explanation,
+        });
     }
     document
 }
@@ -169,7 +196,14 @@ fn assertion_to_json(sources: &Sources, result: &AssertionResult) -> Value {
 
 fn reason_to_json(sources: &Sources, reason: &ExplanationStep) -> Value {
     let event = (reason.event > 0).then_some(reason.event);
-    json!({ "event": event, "at_ns": reason.at.map(|it| it.as_nanos()), "nested": reason.is_nested, "text": reason.text, "cause": reason.cause, "line": reason.span.and_then(|span| sources.line(span)) })
+    json!({
+        "event": event,
+        "at_ns": reason.at.map(|it| it.as_nanos()),
+        "nested": reason.is_nested,
+        "text": reason.text,
+        "cause": reason.cause,
+        "line": reason.span.and_then(|span| sources.line(span)),
+    })
 }
 
 /// Converts a parameter to JSON, as a number if it is numeric.

@@ -124,7 +124,8 @@ impl OutputPath {
             directory.push(name);
             let created = fs::create_dir(&directory);
             if directory.is_symlink() {
-                let reason = "refusing to write through a symbolic link; remove it, or choose another output directory";
+                let reason = "refusing to write through a symbolic link; remove it, or choose \
+                    another output directory";
                 return Err(error_with_path(&directory, &io::Error::other(reason)));
             } else if !directory.is_dir() {
                 created.map_err(|error| directory_error(&directory, error))?;

@@ -229,7 +229,12 @@ impl<P: Port> Checkers<P> {
 
     /// Returns the index of the first invariant for which `is_violated` returns true. Does not record the violation.
     pub(super) fn find_invariant(&self, is_violated: &dyn Fn(&Invariant) -> bool) -> Option<u32> {
-        let is_match = |entry: &CheckerEntry<P>| matches!(&entry.check, Check::Invariant { invariant, .. } if is_violated(invariant));
+        let is_match = |entry: &CheckerEntry<P>| {
+            matches!(
+                &entry.check,
+                Check::Invariant { invariant, .. } if is_violated(invariant)
+            )
+        };
         self.entries.iter().position(is_match).map(checker_id)
     }
 

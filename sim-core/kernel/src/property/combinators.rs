@@ -144,8 +144,10 @@ where
         observation: &Observation<'_, P>,
     ) -> Result<(), Violation> {
         self.failures.observe(moment, observation);
-        if matches!(*observation, Observation::Indicated(node, _) if self.failures.is_untrusted(node))
-        {
+        if matches!(
+            *observation,
+            Observation::Indicated(node, _) if self.failures.is_untrusted(node)
+        ) {
             return Ok(());
         }
         let mut context = Context { moment, failures: &self.failures, count: &mut self.count };

@@ -28,7 +28,8 @@ pub use roles::Roles;
 #[diagnostic::on_unimplemented(
     message = "`{Self}` cannot be used as a protocol in scenarios",
     label = "this type does not implement `ProtocolSpec`",
-    note = "register the protocol's settings type, which has `impl ProtocolSpec for ..`; `ProtocolSpec::layers` builds the process from it"
+    note = "register the protocol's settings type, which has `impl ProtocolSpec for ..`; \
+        `ProtocolSpec::layers` builds the process from it"
 )]
 pub trait ProtocolSpec: Settings + Clone + Debug + Send + Sync + 'static {
     /// The name, documentation and guarantees.

@@ -122,7 +122,8 @@ impl Value {
 /// A type that a parameter can have.
 #[diagnostic::on_unimplemented(
     message = "`{Self}` cannot be the type of a parameter",
-    note = "add `#[derive(Settings)]` to the type definition, or convert the value with `#[setting(from = .., map = ..)]`"
+    note = "add `#[derive(Settings)]` to the type definition, or convert the value with \
+        `#[setting(from = .., map = ..)]`"
 )]
 pub trait ParameterType: Sized + 'static {
     /// The accepted values, unless an attribute restricts them.

@@ -18,7 +18,8 @@ pub enum KeyError {
     },
     /// The key file is accessible to users other than its owner.
     #[error(
-        "{0}: this key is readable by other users (mode {mode:04o}). If it has not been compromised, run: chmod 600 '{0}'",
+        "{0}: this key is readable by other users (mode {mode:04o}). If it has not been \
+         compromised, run: chmod 600 '{0}'",
         text::path(.path)
     )]
     InsecurePermissions {
@@ -57,8 +58,8 @@ pub enum KeyError {
     },
     /// The public key listed for a process does not match its secret key.
     #[error(
-        "the secret key of {node} (public key fingerprint {fingerprint}) does not match its public key in \
-            the peer list. Use the correct secret key or update the peer list"
+        "the secret key of {node} (public key fingerprint {fingerprint}) does not match its public \
+         key in the peer list. Use the correct secret key or update the peer list"
     )]
     Mismatch {
         /// The process.
@@ -68,7 +69,8 @@ pub enum KeyError {
     },
     /// The public key is a low-order point, which makes the shared secret predictable.
     #[error(
-        "the public key of {node} is weak and would expose the shared secrets. keygen does not generate such keys"
+        "the public key of {node} is weak and would expose the shared secrets. keygen does not \
+         generate such keys"
     )]
     Weak {
         /// The owner of the key.

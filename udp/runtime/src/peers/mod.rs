@@ -285,7 +285,8 @@ fn address(field: &str, text: &str) -> Result<SocketAddr, PeerFieldError> {
         field: field.to_owned(),
         message: with_quoted_value(
             text,
-            "expected an IP address and port, such as 10.0.0.1:4000 or [fd00::1]:4000; host names are not supported",
+            "expected an IP address and port, such as 10.0.0.1:4000 or [fd00::1]:4000; host names \
+             are not supported",
         ),
     })
 }

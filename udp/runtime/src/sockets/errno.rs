@@ -101,7 +101,8 @@ mod tests {
         let message = with_context("n7 at 127.0.0.1:0", &Errno::MFILE.into()).to_string();
         assert_eq!(
             message,
-            "n7 at 127.0.0.1:0: too many open files; each node needs one file descriptor, see `ulimit -n`"
+            "n7 at 127.0.0.1:0: too many open files; each node needs one file descriptor, see \
+             `ulimit -n`"
         );
     }
 }

@@ -87,7 +87,8 @@ pub(super) fn with_scope(group: SocketAddr, local_address: SocketAddr) -> io::Re
     if is_link_scoped && group.scope_id() == 0 {
         group.set_scope_id(interface_index(local_address)?);
         if group.scope_id() == 0 {
-            let message = "a link-local multicast group needs an interface index, for example [ff02::1%2]:4000";
+            let message = "a link-local multicast group needs an interface index, for example \
+                [ff02::1%2]:4000";
             return Err(io::Error::new(io::ErrorKind::InvalidInput, message));
         }
     }

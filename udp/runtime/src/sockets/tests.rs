@@ -379,7 +379,8 @@ fn link_local_group_requires_interface() {
             .unwrap_err();
     assert_eq!(
         error.to_string(),
-        "group [ff02::5747:1]:4000: a link-local multicast group needs an interface index, for example [ff02::1%2]:4000"
+        "group [ff02::5747:1]:4000: a link-local multicast group needs an interface index, for \
+         example [ff02::1%2]:4000"
     );
 }
 

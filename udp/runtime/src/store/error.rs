@@ -13,8 +13,9 @@ use crate::text;
 pub enum StoreError {
     /// The file does not exist, although the processes have run before.
     #[error(
-        "{}: no stable storage found. If these nodes have never run, pass --fresh. Otherwise, specify the \
-            path of their storage, or pass --state-lost if the protocol tolerates state loss",
+        "{}: no stable storage found. If these nodes have never run, pass --fresh. Otherwise, \
+         specify the path of their storage, or pass --state-lost if the protocol tolerates state \
+         loss",
         text::path(.path)
     )]
     Missing {
@@ -23,8 +24,8 @@ pub enum StoreError {
     },
     /// The file exists, although a new one was requested.
     #[error(
-        "{0}: stable storage already exists. To resume from it, omit --fresh and --state-lost. To discard all \
-            state, remove it first: rm '{0}'",
+        "{0}: stable storage already exists. To resume from it, omit --fresh and --state-lost. To \
+         discard all state, remove it first: rm '{0}'",
         text::path(.path)
     )]
     Exists {
@@ -39,7 +40,8 @@ pub enum StoreError {
     },
     /// The file belongs to another cluster, program or set of processes.
     #[error(
-        "{}: this storage belongs to a different {attribute}: found {found}, expected {expected}. Specify the correct path",
+        "{}: this storage belongs to a different {attribute}: found {found}, expected {expected}. \
+         Specify the correct path",
         text::path(.path)
     )]
     OwnerMismatch {
@@ -54,8 +56,8 @@ pub enum StoreError {
     },
     /// The file is corrupted.
     #[error(
-        "{}: the storage is corrupt: {reason}. Restore it from a backup. If there is no backup and the \
-            protocol tolerates state loss, remove it and pass --state-lost",
+        "{}: the storage is corrupt: {reason}. Restore it from a backup. If there is no backup and \
+         the protocol tolerates state loss, remove it and pass --state-lost",
         text::path(.path)
     )]
     Corrupted {

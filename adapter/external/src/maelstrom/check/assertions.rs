@@ -94,7 +94,8 @@ impl Property<MaelstromPort> for Checker {
             let counts =
                 describe_clients(&self.history).map(|it| format!(" ({it})")).unwrap_or_default();
             return CheckResult::Pending(format!(
-                "the last {noun} at {} did not succeed{counts}; `eventually availability within ..` decides this if later {noun}s follow",
+                "the last {noun} at {} did not succeed{counts}; `eventually availability within \
+                 ..` decides this if later {noun}s follow",
                 node.named()
             ));
         }
@@ -104,7 +105,8 @@ impl Property<MaelstromPort> for Checker {
             && stable_since(exit) < stable_since(end.at)
         {
             return CheckResult::Pending(format!(
-                "the last client finished at {}, before a fault, so nothing shows that the system recovered{unmet}",
+                "the last client finished at {}, before a fault, so nothing shows that the system \
+                 recovered{unmet}",
                 format_instant(exit)
             ));
         }

@@ -26,7 +26,10 @@ fn broadcasts(history: &History) -> impl Iterator<Item = (&Call, i64)> {
 }
 
 fn contains(read: &Call, message: i64) -> bool {
-    matches!(read.reply(), Some(Reply::Elements(elements)) if elements.binary_search(&message).is_ok())
+    matches!(
+        read.reply(),
+        Some(Reply::Elements(elements)) if elements.binary_search(&message).is_ok()
+    )
 }
 
 /// Returns whether `read` started after the deadline of `update`. A restarted node gets a new deadline.

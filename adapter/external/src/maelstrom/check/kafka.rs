@@ -157,7 +157,13 @@ pub fn convergence(history: &History, end: &RunEnd) -> Result<CheckResult, Viola
             && start <= offset
             && is_due(poll, source, end)
         {
-            return Err(source.violation(format_args!("got offset {offset}, but after the deadline, a poll at {} found no message from offset {start} on ({summary})", poll.node.named())).with_kind("unseen"));
+            return Err(source
+                .violation(format_args!(
+                    "got offset {offset}, but after the deadline, a poll at {} found no message \
+                     from offset {start} on ({summary})",
+                    poll.node.named()
+                ))
+                .with_kind("unseen"));
         }
     }
     Ok(match unseen.len() {
@@ -177,7 +183,8 @@ pub fn monotonic_offsets(history: &History, _: &RunEnd) -> Result<CheckResult, V
                 for (offset, _) in records {
                     if *offset < minimum {
                         let problem = format_args!(
-                            "returned offset {offset} of key {key} instead of one of at least {minimum}"
+                            "returned offset {offset} of key {key} instead of one of at least \
+                             {minimum}"
                         );
                         return Err(call.violation(problem).with_kind("poll_order"));
                     }

@@ -59,26 +59,16 @@ fn checks() -> Vec<(PropertyInfo, Check)> {
             ),
             total_availability,
         ),
+        (safety("unique_ids", "No two generated IDs are equal.").cross_node(), unique_ids),
         (
-            safety(
-                "unique_ids",
-                "No two generated IDs are equal.",
-            )
-            .cross_node(),
-            unique_ids,
-        ),
-        (
-            safety(
-                "no_creation",
-                "A read returns only messages that were broadcast.",
-            )
-            .cross_node(),
+            safety("no_creation", "A read returns only messages that were broadcast.").cross_node(),
             convergence::no_creation,
         ),
         (
             safety(
                 "unique_offsets",
-                "Each offset of a log has one message, and each message was sent and has one offset.",
+                "Each offset of a log has one message, and each message was sent and has one \
+                 offset.",
             )
             .cross_node(),
             kafka::unique_offsets,
@@ -102,23 +92,22 @@ fn checks() -> Vec<(PropertyInfo, Check)> {
         (
             safety(
                 "linearizability",
-                "Each operation on a key appears to take effect at one instant between its request and its response.",
+                "Each operation on a key appears to take effect at one instant between its request \
+                 and its response.",
             )
             .cross_node(),
             linearizability::registers,
         ),
         (
-            safety(
-                "read_uncommitted",
-                "Transactions have no write cycles (Adya's G0).",
-            )
-            .cross_node(),
+            safety("read_uncommitted", "Transactions have no write cycles (Adya's G0).")
+                .cross_node(),
             |history, _| transactions::check(history, Isolation::ReadUncommitted),
         ),
         (
             safety(
                 "read_committed",
-                "Transactions have no aborted reads, intermediate reads or circular information flow (Adya's G1).",
+                "Transactions have no aborted reads, intermediate reads or circular information \
+                 flow (Adya's G1).",
             )
             .cross_node(),
             |history, _| transactions::check(history, Isolation::ReadCommitted),
@@ -132,23 +121,38 @@ fn checks() -> Vec<(PropertyInfo, Check)> {
             |history, _| transactions::check(history, Isolation::Snapshot),
         ),
         (
-            safety(
-                "serializability",
-                "Transactions have no dependency cycles (Adya's G2).",
-            )
-            .cross_node(),
+            safety("serializability", "Transactions have no dependency cycles (Adya's G2).")
+                .cross_node(),
             |history, _| transactions::check(history, Isolation::Serializable),
         ),
         (
             safety(
                 "strict_serializability",
-                "Each transaction appears to take effect at one instant between its request and its response.",
+                "Each transaction appears to take effect at one instant between its request and \
+                 its response.",
             )
             .cross_node(),
             |history, _| transactions::check(history, Isolation::StrictSerializable),
         ),
-        (PropertyInfo::new("availability", PropertyKind::Liveness, "The operations of each client succeed again when no fault is in effect."), availability::availability),
-        (PropertyInfo::new("convergence", PropertyKind::Liveness, "Every read after the deadline reflects each acknowledged broadcast, addition or message of a log.").cross_node(), convergence::convergence),]
+        (
+            PropertyInfo::new(
+                "availability",
+                PropertyKind::Liveness,
+                "The operations of each client succeed again when no fault is in effect.",
+            ),
+            availability::availability,
+        ),
+        (
+            PropertyInfo::new(
+                "convergence",
+                PropertyKind::Liveness,
+                "Every read after the deadline reflects each acknowledged broadcast, addition or \
+                 message of a log.",
+            )
+            .cross_node(),
+            convergence::convergence,
+        ),
+    ]
 }
 
 pub const METRICS: MetricSpec<MaelstromPort> = MetricSpec {
@@ -160,7 +164,8 @@ pub const METRICS: MetricSpec<MaelstromPort> = MetricSpec {
         ),
         Metric::fraction(
             "ok_ratio",
-            "fraction of the completed operations that succeeded, without final reads; a missing key or a `Cas` mismatch counts as a success",
+            "fraction of the completed operations that succeeded, without final reads; a missing \
+             key or a `Cas` mismatch counts as a success",
         ),
         Metric::durations("operation_latency", "time from a request to its successful response"),
         Metric::durations(

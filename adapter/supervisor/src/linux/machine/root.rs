@@ -29,7 +29,8 @@ pub const PROC_FILES: [(&str, &str); 10] = [
     ("sys/vm/overcommit_memory", "1\n"),
     (
         "self/stat",
-        "2 (program) R 1 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0 1 0 0 4096 1 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0\n",
+        "2 (program) R 1 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0 1 0 0 4096 1 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0 \
+         0 0 0 0 0 0 0 0 0 0 0 0 0\n",
     ),
     ("self/statm", "1 1 0 0 0 0 0\n"),
     ("self/status", "Name:\tprogram\nVmSize:\t4 kB\nVmRSS:\t4 kB\nThreads:\t1\n"),

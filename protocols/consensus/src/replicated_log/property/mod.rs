@@ -26,7 +26,8 @@ properties! {
     pub fn checker<C: Payload>(nodes: u32) -> ReplicatedLog<C>;
 
     Safety log_agreement [cross_node] => log_agreement(),
-        "No two processes commit different commands at one index, and none skips a command that another commits, in any incarnation.";
+        "No two processes commit different commands at one index, and none skips a command that \
+         another commits, in any incarnation.";
     Safety log_order => log_order(),
         "Within one incarnation, a process commits each command once and in log order.";
     Safety single_leader [cross_node] => single_leader(),
@@ -34,5 +35,6 @@ properties! {
     Liveness no_lost_command => no_lost_command(),
         "Every command that is submitted to a correct process is eventually committed.";
     Liveness log_convergence [cross_node] => log_convergence(nodes),
-        "Every correct process that no `Add` or `Remove` names eventually commits each command that any process has committed.";
+        "Every correct process that no `Add` or `Remove` names eventually commits each command \
+         that any process has committed.";
 }

@@ -25,6 +25,6 @@ properties! {
     Liveness eventual_grant("ME2") => EventualGrant::default(),
         "Every correct process that requests the critical section eventually enters it.";
     Safety request_order("ME3") [cross_node, timed] => request_order(),
-        "Processes enter in the order of their requests. This holds only if each request reaches the other \
-            processes before the next one is made.";
+        "Processes enter in the order of their requests. This holds only if each request reaches \
+         the other processes before the next one is made.";
 }

@@ -34,7 +34,8 @@ pub(super) fn request_order() -> impl Checker<Exclusion> {
                     && *since < requested_at
                 {
                     let message = format!(
-                        "{} asked at {requested_at}ms and entered before {}, which had asked at {since}ms",
+                        "{} asked at {requested_at}ms and entered before {}, which had asked at \
+                         {since}ms",
                         node.named(),
                         first.named()
                     );

@@ -22,7 +22,8 @@ const CONTROLLER: NodeId = NodeId(0);
     elected = "a broker became the leader of a partition",
     unclean_election = "an out-of-sync broker was elected, so records that it lacks are lost",
     truncated = "a broker truncated records that the new leader lacks",
-    not_enough_replicas = "the leader rejected a record because fewer than `min_in_sync` replicas are in sync",
+    not_enough_replicas = "the leader rejected a record because fewer than `min_in_sync` replicas \
+        are in sync",
     // The marks of a log, with `broker_message_rejected` last.
     ..LogSettings::MARKS.split_at(4).0,
     ..LogSettings::MARKS.split_at(5).1,

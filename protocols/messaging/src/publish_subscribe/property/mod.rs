@@ -21,9 +21,11 @@ properties! {
     pub fn checker() -> PubSub;
 
     Liveness every_subscriber_notified => EverySubscriberNotified::default(),
-        "A client that is subscribed when an event is published eventually receives it, unless the client crashes permanently.";
+        "A client that is subscribed when an event is published eventually receives it, unless the \
+         client crashes permanently.";
     Liveness every_miss_reported => EverySubscriberNotified::allowing_reported_misses(),
-        "A subscribed client eventually receives each event, or the publisher is notified that it did not.";
+        "A subscribed client eventually receives each event, or the publisher is notified that it \
+         did not.";
     Safety no_duplicate_notification => NoDuplicateNotification::default(),
         "No client receives an event twice. Repeating a journal entry at recovery does not count.";
     Safety no_unwanted_notification => no_unwanted_notification(),

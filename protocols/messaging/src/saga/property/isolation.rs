@@ -40,7 +40,8 @@ pub(super) fn isolation() -> impl Checker<Sagas> {
                     let description = Description::about(
                         rejected,
                         format!(
-                            "{} rejected saga {rejected} because of saga {saga}, whose step it later compensated",
+                            "{} rejected saga {rejected} because of saga {saga}, whose step it \
+                             later compensated",
                             node.named()
                         ),
                     );

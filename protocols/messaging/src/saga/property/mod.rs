@@ -28,9 +28,11 @@ properties! {
     Liveness termination => termination(),
         "Every saga that has begun eventually commits or aborts.";
     Safety all_or_nothing => all_or_nothing(),
-        "When a saga commits, all of its steps have been executed. When it aborts, all executed steps have been compensated.";
+        "When a saga commits, all of its steps have been executed. When it aborts, all executed \
+         steps have been compensated.";
     Safety integrity => integrity(),
-        "No service executes a step twice, or compensates a step that is not executed or already compensated.";
+        "No service executes a step twice, or compensates a step that is not executed or already \
+         compensated.";
     Safety isolation => isolation(),
         "No step is rejected because of a step of another saga that is later compensated.";
 }

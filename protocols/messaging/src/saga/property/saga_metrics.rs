@@ -20,7 +20,8 @@ impl SagaMetrics {
     /// The metrics that this observer reports.
     pub const METRICS: &'static [Metric] = &[Metric::durations(
         "saga_duration",
-        "time from the first step of a saga until it ends, during which others can observe its intermediate state",
+        "time from the first step of a saga until it ends, during which others can observe its \
+         intermediate state",
     )];
 }
 

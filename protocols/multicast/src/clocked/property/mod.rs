@@ -35,7 +35,8 @@ properties! {
     Safety consistent_with_causality [cross_node] => ClockCondition::new(Rule::Consistent),
         "Clock condition: if one event happened before another, it has the smaller timestamp.";
     Safety characterizes_causality [cross_node] => ClockCondition::new(Rule::Characterizes),
-        "One event has a smaller timestamp than another if and only if it happened before the other.";
+        "One event has a smaller timestamp than another if and only if it happened before the \
+         other.";
 }
 
 /// Returns the checker of the property `name` for `nodes` processes, or `None` if the name is unknown.

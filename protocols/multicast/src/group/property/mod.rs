@@ -19,10 +19,11 @@ properties! {
     pub fn checker(nodes: u32) -> GroupCommunication;
 
     Safety group_integrity => group_integrity(),
-        "Only members of the destination group deliver a message, and none delivers it more often than it was sent.";
+        "Only members of the destination group deliver a message, and none delivers it more often \
+         than it was sent.";
     Liveness group_delivery => group_delivery(nodes),
-        "Unless its sender fails, a multicast reaches every member that does not fail, and an anycast reaches a \
-            member if none fails.";
+        "Unless its sender fails, a multicast reaches every member that does not fail, and an \
+         anycast reaches a member if none fails.";
     Safety single_receiver [cross_node] => single_receiver(),
         "At most one process delivers each anycast.";
     Safety group_order [cross_node] => group_order(),
@@ -30,5 +31,6 @@ properties! {
     Safety unique_coordinator [cross_node] => unique_coordinator(),
         "At most one process acts as the coordinator at any time.";
     Liveness election_termination => election_termination(),
-        "Every correct process that starts an election eventually learns of a process that has won an election.";
+        "Every correct process that starts an election eventually learns of a process that has won \
+         an election.";
 }

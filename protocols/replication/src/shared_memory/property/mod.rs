@@ -21,7 +21,8 @@ properties! {
     pub fn checker() -> SharedMemory;
 
     Safety sequential_consistency [cross_node] => SequentialConsistency::default(),
-        "All accesses can be interleaved in program order so that every read returns the last value written.";
+        "All accesses can be interleaved in program order so that every read returns the last \
+         value written.";
     Liveness access_termination => access_termination(),
         "Every memory access of a correct process eventually completes.";
 }

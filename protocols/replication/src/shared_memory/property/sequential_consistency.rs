@@ -102,7 +102,8 @@ impl Property<SharedMemory> for SequentialConsistency {
         let index = limits.partition_point(|limit| self.has_interleaving(*limit) != Some(false));
         let (node, Operation { address, value, .. }, moment) = self.completions[index];
         let message = format!(
-            "{} read {value} from address {address}, and no interleaving explains this and the earlier reads",
+            "{} read {value} from address {address}, and no interleaving explains this and the \
+             earlier reads",
             node.named()
         );
         let mut earlier = self.completions[..index].iter();

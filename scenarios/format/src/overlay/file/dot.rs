@@ -103,7 +103,8 @@ fn parse_statement(
     if chain.len() > 1 && is_node_list {
         return Err(line_error(
             line,
-            "a list of nodes next to an edge is not supported; write `{a b} -- c`, and separate statements with `;`",
+            "a list of nodes next to an edge is not supported; write `{a b} -- c`, and separate \
+             statements with `;`",
         ));
     }
     let attrs = parse_attributes(tokens, cursor)?;
@@ -127,8 +128,9 @@ fn parse_statement(
                 }
                 if *expanded_edges > EXPANDED_EDGES_MAX {
                     let message = format!(
-                        "edges between groups (here {sources} × {targets} nodes) expand to more than {EXPANDED_EDGES_MAX} edges; \
-                         use smaller groups or list the edges individually"
+                        "edges between groups (here {sources} × {targets} nodes) expand to more \
+                         than {EXPANDED_EDGES_MAX} edges; use smaller groups or list the edges \
+                         individually"
                     );
                     return Err(line_error(line, message));
                 }

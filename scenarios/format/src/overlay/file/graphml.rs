@@ -108,13 +108,15 @@ fn check_limits(text: &str) -> Result<(), TopologyError> {
             prefixes.extend(name.strip_prefix("xmlns:"));
             if attributes > ATTRIBUTES_MAX {
                 let message = format!(
-                    "an element has more than {ATTRIBUTES_MAX} attributes; move the values into `<data>` elements"
+                    "an element has more than {ATTRIBUTES_MAX} attributes; move the values into \
+                     `<data>` elements"
                 );
                 return Err(line_error(line, message));
             }
             if prefixes.len() > PREFIXES_MAX {
                 let message = format!(
-                    "more than {PREFIXES_MAX} namespace prefixes are declared; remove the unused `xmlns:` attributes"
+                    "more than {PREFIXES_MAX} namespace prefixes are declared; remove the unused \
+                     `xmlns:` attributes"
                 );
                 return Err(line_error(line, message));
             }

@@ -55,10 +55,12 @@ pub(super) fn read(text: &str) -> Result<ParsedGraph, TopologyError> {
         if cells.iter().skip(width.unwrap_or(3)).any(|cell| !cell.is_empty()) {
             let message = match width {
                 Some(_) => {
-                    "this row has more cells than the header; quote names that contain the delimiter"
+                    "this row has more cells than the header; quote names that contain the \
+                     delimiter"
                 }
                 None => {
-                    "expected two nodes and at most a weight; for more columns add a header such as `source,target,weight,label`"
+                    "expected two nodes and at most a weight; for more columns add a header such \
+                     as `source,target,weight,label`"
                 }
             };
             return Err(line_error(line, message));

@@ -204,20 +204,15 @@ impl ParsedGraph {
             ),
             ignored_edges_note(
                 &duplicates,
-                |edge| {
-                    format!(
-                        "{}-{}",
-                        sanitize(names[edge.from]),
-                        sanitize(names[edge.to])
-                    )
-                },
+                |edge| format!("{}-{}", sanitize(names[edge.from]), sanitize(names[edge.to])),
                 "a duplicate edge",
                 "duplicate edges",
             ),
             (!self.ignored.is_empty()).then(|| {
                 let names: Vec<&str> = self.ignored.iter().map(String::as_str).collect();
                 format!(
-                    "ignored attributes: `{}`; only latencies are imported, so set loss and bandwidth in `network.between`",
+                    "ignored attributes: `{}`; only latencies are imported, so set loss and \
+                     bandwidth in `network.between`",
                     names.join("`, `")
                 )
             }),
@@ -348,7 +343,8 @@ fn parse_weight(rank: usize, format: WeightFormat, text: &str) -> Result<Option<
     match format.parse(text) {
         // `value` and `label` often hold free text, so an invalid weight in one of them is not an error.
         None if !["value", "label"].contains(&WEIGHT_PREFIXES[rank]) => Err(format!(
-            "`{}` is not a valid weight; write a non-negative number, or a duration such as \"12ms\"",
+            "`{}` is not a valid weight; write a non-negative number, or a duration such as \
+             \"12ms\"",
             sanitize(text)
         )),
         weight => Ok(weight),

@@ -91,7 +91,10 @@ impl Explainer<'_> {
         let mut lines =
             Vec::from_iter(capacities[..tried].iter().enumerate().filter_map(meets_bound));
         if lines.is_empty() && tried > 0 {
-            lines.push(format!("doubling a single capacity does not meet the bound ({tried} tried, but not more replicas)"));
+            lines.push(format!(
+                "doubling a single capacity does not meet the bound ({tried} tried, but not more \
+                 replicas)"
+            ));
         }
         if tried < capacities.len() {
             lines.push(format!(

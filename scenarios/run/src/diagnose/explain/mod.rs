@@ -134,8 +134,11 @@ impl<'a> Explainer<'a> {
         {
             self.is_abridged = true;
             rows.push(ExplanationStep::note(format!(
-                "the steps are omitted: only {} of {} events fit in memory (`check --shrink` minimizes the run)",
-                trace.events.len(), reduced.metrics.events)));
+                "the steps are omitted: only {} of {} events fit in memory (`check --shrink` \
+                 minimizes the run)",
+                trace.events.len(),
+                reduced.metrics.events
+            )));
         } else if rows.is_empty() {
             rows = self.rows(&reduced, &steps, Some(&variation));
         }
@@ -336,7 +339,8 @@ impl<'a> Explainer<'a> {
             causes.list.iter().filter_map(|it| self.scenario.faults.get(it.fault as usize));
         if specs.any(|it| matches!(it.kind, FaultKind::Drift { .. })) {
             steps.push(ExplanationStep::note(
-                "drift changes only the timing: unless the protocol relies on accurate clocks, it merely exposes a bug",
+                "drift changes only the timing: unless the protocol relies on accurate clocks, it \
+                 merely exposes a bug",
             ));
         }
         if matches!(self.scenario.timing, Timing::Scripted { .. }) {
@@ -346,7 +350,10 @@ impl<'a> Explainer<'a> {
         }
         let kept = &self.scenario.protocol.instrumentation.fault_settings;
         if matches!(self.scenario.timing, Timing::PartiallySynchronous { .. }) {
-            steps.push(ExplanationStep::note("possible cause: the latencies before the network stabilizes, which no rerun removes"));
+            steps.push(ExplanationStep::note(
+                "possible cause: the latencies before the network stabilizes, which no rerun \
+                 removes",
+            ));
         }
         steps.extend(kept.iter().map(|path| {
             ExplanationStep::note(format!("possible cause: `{path}`, which no rerun removes"))
@@ -447,7 +454,11 @@ impl<'a> Explainer<'a> {
         }
         match self.focus(run)? {
             Focus::Obligation { .. } if result.violation.as_ref().is_some_and(|it| it.is_late) => {
-                Some("the obligation was met, but after its deadline; compare `within` with the timeouts and backoffs of the protocol and its links".to_owned())
+                Some(
+                    "the obligation was met, but after its deadline; compare `within` with the \
+                     timeouts and backoffs of the protocol and its links"
+                        .to_owned(),
+                )
             }
             Focus::Sample { start, end } if self.scenario.protocol.entry.decode_span.is_none() => {
                 Some(format!(

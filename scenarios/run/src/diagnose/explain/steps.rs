@@ -133,7 +133,11 @@ impl<'a> Steps<'a> {
                         _ => cause,
                     };
                     has_link_failed |= is_past
-                        && matches!(event.kind, Kind::Mark(it) if marks::LINK_FAILURES.contains(&trace.string(it)));
+                        && matches!(
+                            event.kind,
+                            Kind::Mark(it)
+                                if marks::LINK_FAILURES.contains(&trace.string(it))
+                        );
                     position.inspect(|it| steps.all[*it].events.push(event))
                 }
                 _ if !is_past => None,
@@ -304,7 +308,12 @@ impl<'a> Steps<'a> {
         let trace = self.trace;
         let shows_messages = Policy::of(self.scenario).shows_messages;
         let damage_mark = self.scenario.protocol.entry.info.damage_mark;
-        let is_damage = |event: &&TraceEvent| matches!(event.kind, Kind::Mark(name) if Some(trace.string(name)) == damage_mark);
+        let is_damage = |event: &&TraceEvent| {
+            matches!(
+                event.kind,
+                Kind::Mark(name) if Some(trace.string(name)) == damage_mark
+            )
+        };
         let mut damage_lines = step.events.iter().filter(|it| is_damage(it));
         let mut copies = self.protocol_sends(position);
         let mut effects: Vec<Effect<'a>> = Vec::new();
@@ -345,10 +354,14 @@ impl<'a> Steps<'a> {
                     continue;
                 }
                 Kind::Send { to, text, .. } => {
-                    if let Some(index) = copies
-                        .iter()
-                        .position(|it| it.1 == to && matches!(trace.value(text), ValueInfo::Message { payload, .. } if payload == it.0.digest.hash))
-                    {
+                    if let Some(index) = copies.iter().position(|it| {
+                        it.1 == to
+                            && matches!(
+                                trace.value(text),
+                                ValueInfo::Message { payload, .. }
+                                    if payload == it.0.digest.hash
+                            )
+                    }) {
                         let (message, to, fate) = copies.remove(index);
                         send(&mut effects, &message.text, to, fate);
                     }

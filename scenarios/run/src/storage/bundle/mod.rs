@@ -120,7 +120,8 @@ pub fn pack(
     }
     entries.extend(files);
     if entries.iter().map(|(_, content)| content.len()).sum::<usize>() > archive::CONTENT_MAX {
-        let reason = "cannot bundle a run larger than 1 GiB (`--trace messages` or `--trace-limit 512MiB` records less)";
+        let reason = "cannot bundle a run larger than 1 GiB (`--trace messages` or `--trace-limit \
+            512MiB` records less)";
         return Err(io::Error::other(format!("{}: {reason}", directory.display())));
     }
     let contents = list_contents(directory, scenario, &entries);
@@ -208,7 +209,8 @@ fn parse(bytes: &[u8]) -> Result<Vec<Entry>, String> {
         }
         if Path::new(name).components().count() > PATH_DEPTH_MAX {
             return Err(format!(
-                "the path `{}` is more than {PATH_DEPTH_MAX} levels deep; recreate the archive with `stormglass export --to bundle`",
+                "the path `{}` is more than {PATH_DEPTH_MAX} levels deep; recreate the archive \
+                 with `stormglass export --to bundle`",
                 sanitize_input(name)
             ));
         }

@@ -92,7 +92,8 @@ pub enum TraceError {
     NotATrace,
     /// The file has an unsupported format version.
     #[error(
-        "the trace has format version {0}, but this build reads version {VERSION} (run the scenario again)"
+        "the trace has format version {0}, but this build reads version {VERSION} (run the \
+         scenario again)"
     )]
     Version(String),
     /// The file is truncated, because the run was killed or the disk was full. The earlier chunks are valid.
@@ -121,7 +122,8 @@ pub enum TraceError {
     },
     /// The trace has more than [`LOADED_EVENTS_MAX`] events.
     #[error(
-        "cannot load more than {LOADED_EVENTS_MAX} events into memory (text and JSON Lines output are streamed and have no limit)"
+        "cannot load more than {LOADED_EVENTS_MAX} events into memory (text and JSON Lines output \
+         are streamed and have no limit)"
     )]
     TooLong,
 }

@@ -199,15 +199,18 @@ fn distinguishes_non_traces_other_versions_and_truncation() {
         ("# a text\n that is long enough", "not a trace file"),
         (
             "stormglass.trace/1\n....",
-            "the trace has format version 1, but this build reads version 3 (run the scenario again)",
+            "the trace has format version 1, but this build reads version 3 (run the scenario \
+             again)",
         ),
         (
             "stormglass.trace/23\n....",
-            "the trace has format version 23, but this build reads version 3 (run the scenario again)",
+            "the trace has format version 23, but this build reads version 3 (run the scenario \
+             again)",
         ),
         (
             "",
-            "the trace is truncated before its first event because the run did not finish (byte 0, chunk 1)",
+            "the trace is truncated before its first event because the run did not finish (byte 0, \
+             chunk 1)",
         ),
     ] {
         let error = read(bytes.as_bytes()).expect_err("the input should be rejected");

@@ -278,7 +278,12 @@ impl Faults {
         let mut faults = blocking.map(|it| &self.definitions[it.index as usize]);
         let blocks = |partition: &NetworkPartition| partition.blocks(from, to);
         faults
-            .find(|fault| matches!(&fault.action, Action::Partition { partition, .. } if blocks(partition)))
+            .find(|fault| {
+                matches!(
+                    &fault.action,
+                    Action::Partition { partition, .. } if blocks(partition)
+                )
+            })
             .map(|fault| fault.number)
     }
 }

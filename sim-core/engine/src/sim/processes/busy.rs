@@ -49,7 +49,11 @@ impl AnyEngine<'_> {
     /// Starts processing an input. The handler runs immediately, or after the processing time if the node is slow.
     fn start_processing(&mut self, node: NodeId, input: PendingInput) {
         // A timer that was canceled while it waited in the backlog takes no processing time.
-        let is_canceled = matches!(input, PendingInput::Event(ScheduledEvent::Timer(slot)) if !self.timers.is_armed(slot));
+        let is_canceled = matches!(
+            input,
+            PendingInput::Event(ScheduledEvent::Timer(slot))
+                if !self.timers.is_armed(slot)
+        );
         let takes_time = self.processes.is_up(node) && !is_canceled;
         let now = self.scheduler.now();
         let key = self.processes.keys.processing.get();
